@@ -77,10 +77,7 @@ func (o *fileOutline) termOfLastWrite() (term termSpan) {
 // readOutline returns the terms and the last record numbers in the readable part of a file. The result is zero if the
 // file does not belong to that cluster.
 func readOutline(file io.Reader, cluster string) (o fileOutline) {
-	tag := clusterTag(cluster)
-	want := diskMagic + string(tag[:])
-	head := make([]byte, len(want))
-	if _, err := io.ReadFull(file, head); err != nil || string(head) != want {
+	if !hasHeadOf(file, clusterTag(cluster)) {
 		return o
 	}
 

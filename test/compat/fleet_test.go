@@ -18,7 +18,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
-// fleet is a cluster that commits on disk, and whose instances can change their program.
+// fleet is a cluster whose instances can change their program. With a quorum it commits on disk.
 type fleet struct {
 	*lab.Cluster
 	t        *testing.T
@@ -28,8 +28,10 @@ type fleet struct {
 
 func newFleet(t *testing.T, quorum int, settings ...string) *fleet {
 	// A busy machine keeps a lease of 2 s.
-	settings = append(settings, fmt.Sprint("failover.quorum=", quorum), "failover.cache.commit=disk",
-		"failover.delay=100ms", "failover.retries=20", "failover.alone.wait=0")
+	settings = append(settings, "failover.delay=100ms", "failover.retries=20", "failover.alone.wait=0")
+	if quorum > 0 {
+		settings = append(settings, fmt.Sprint("failover.quorum=", quorum), "failover.cache.commit=disk")
+	}
 	c := lab.New(t, settings...)
 	return &fleet{Cluster: c, t: t, running: map[string]*lab.Instance{}, programs: map[string]string{}}
 }
@@ -38,13 +40,27 @@ func newFleet(t *testing.T, quorum int, settings ...string) *fleet {
 func (f *fleet) restart(program string, names ...string) {
 	f.t.Helper()
 	for _, name := range names {
-		if i := f.running[name]; i != nil {
-			i.Signal(syscall.SIGTERM)
-			i.Exit(time.Minute)
-		}
+		f.stop(name)
 		f.start(program, name)
 	}
 	f.awaitSync()
+}
+
+// stop stops the named instances at once, as far as they run.
+func (f *fleet) stop(names ...string) {
+	f.t.Helper()
+	var stopping []*lab.Instance
+	for _, name := range names {
+		if i := f.running[name]; i != nil {
+			i.Signal(syscall.SIGTERM)
+			stopping = append(stopping, i)
+			delete(f.running, name)
+		}
+	}
+
+	for _, i := range stopping {
+		i.Exit(time.Minute)
+	}
 }
 
 func (f *fleet) start(program, name string) {
@@ -81,7 +97,11 @@ func (f *fleet) rollOut(program string, between func()) {
 	first := f.master()
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(f.running)), func(name string) bool { return name == first })
 	for _, name := range append([]string{first}, others...) {
-		f.restart(program, name)
+		if program == lab.Binary() {
+			f.restart(program, name)
+		} else {
+			f.goBack(program, name)
+		}
 		between()
 	}
 }

@@ -65,7 +65,7 @@ func TestHalfSentFileSurvivesUpgradeAndGoingBack(t *testing.T) {
 		expect(direction+"-failed", "rejected", "124", "rejected")
 		expect(direction+"-given-up", "unreadable", "12", "given up")
 
-		f.restart(change.next, "a")
+		f.changeAlone(change.next)
 		expect(direction+"-cut", "works", "34", "<nil>")
 		expect(direction+"-failed", "works", "", "rejected")
 		expect(direction+"-given-up", "works", "", "given up")

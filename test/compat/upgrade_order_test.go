@@ -35,7 +35,7 @@ func TestOrderOfRunsSurvivesUpgradeAndGoingBack(t *testing.T) {
 		}
 		client.CloseIdleConnections()
 
-		f.restart(programs[1], "a")
+		f.changeAlone(programs[1])
 		f.completeBoards("a", want...)
 	}
 }

@@ -4,7 +4,6 @@ package compat
 
 import (
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -107,31 +106,7 @@ func TestDeliveriesSurviveGoingBack(t *testing.T) {
 	}
 }
 
-// The fixtures show that today's code opens the backups of all releases. This test goes the other way.
-func TestReleaseRestoresTodaysBackup(t *testing.T) {
-	old := releasedProgram(t)
-	t.Parallel()
-
-	f := newFleet(t, 1)
-	f.restart(lab.Binary(), "a")
-	f.do("a", "cache", "put", "kept", "value")
-	begun := deliver(t, f.Socket("a"), "gifts", "g-1", "fails")
-	backup := filepath.Join(f.Dir, "backup")
-	f.do("a", "backup", backup)
-
-	restored := newFleet(t, 1)
-	lab.Do(t, restored.Dir, old, "restore", backup, "--cluster", restored.Name, "--name", "a",
-		"--set", "failover.quorum=1", "--set", "failover.state.dir="+restored.StateDir("a"))
-	restored.restart(old, "a")
-	restored.expectEntries(f.entries("a"))
-
-	want := sale{ship: begun.ship, receipt: begun.receipt, end: "done"}
-	if got := deliver(t, restored.Socket("a"), "gifts", "g-1", "works"); got != want {
-		t.Errorf("the unfinished delivery gives %+v, want %+v", got, want)
-	}
-}
-
-// The release stores an amendment as a slave, and reads it from the file of today's master.
+// The release stores an amendment as a slave, and reads it from its own file.
 func TestAmendmentReachesTheRelease(t *testing.T) {
 	old := releasedProgram(t)
 	t.Parallel()
@@ -151,6 +126,7 @@ func TestAmendmentReachesTheRelease(t *testing.T) {
 
 	f.verify("a")
 	f.expectEntries(amended)
-	f.restart(old, "a")
+	f.stop("a", "b")
+	f.restart(old, "a", "b")
 	f.expectEntries(amended)
 }

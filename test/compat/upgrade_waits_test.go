@@ -117,8 +117,11 @@ func TestWaitsGoOnAcrossReleases(t *testing.T) {
 				return strings.Contains(r.do("messages", "show", "held"), "signal, skipped")
 			})
 
-			r.binary = last
-			r.restart(syscall.SIGTERM)
+			r.end(syscall.SIGTERM)
+			if last == released {
+				r.goBack(released)
+			}
+			r.start()
 			for id, m := range r.wakeWaits(resumed) {
 				if got, want := deadlineOf(m), deadlineOf(resumed[id]); !got.Equal(want) {
 					t.Errorf("the wait of %s ends at %v, want %v", id, got, want)
