@@ -173,8 +173,7 @@ func TestPanic(t *testing.T) {
 	}
 }
 
-// TestTwice: the same id twice at once is one message until both have ended.
-func TestTwice(t *testing.T) {
+func TestOverlappingAttemptsHaveSpansOfTheirOwn(t *testing.T) {
 	r := run(t, 0)
 	flow, step := r.Workflow("orders"), r.Service("validate")
 	_, a := flow.Begin(t.Context(), "m1")
@@ -186,14 +185,11 @@ func TestTwice(t *testing.T) {
 	_, s := step.Begin(ctx, "")
 	s.End(nil)
 	b.End(nil)
-	got := r.lines(t)
-	if len(got) != 3 || r.plugin.messages.Len() != 0 {
-		t.Errorf("%q, %d messages left", got, r.plugin.messages.Len())
-	}
-	for _, s := range r.rec.Ended() {
-		if s.SpanContext().TraceID() != r.rec.Ended()[0].SpanContext().TraceID() {
-			t.Error("two traces")
-		}
+
+	equal(t, r.lines(t), "orders messaging.message.id=m1", "orders messaging.message.id=m1",
+		"orders/validate messaging.message.id=m1")
+	if left := r.plugin.messages.Len(); left != 0 {
+		t.Errorf("%d messages are left, want none", left)
 	}
 }
 

@@ -37,9 +37,8 @@ type Config struct {
 // call its methods. While the profiler's Run runs, that is the profiler's goroutine.
 type Plugin struct {
 	tracer trace.Tracer
-	// messages contains the messages with open spans, by id. It is read only with Peek, so it evicts the one that began
-	// first.
-	messages *simplelru.LRU[string, *message]
+	// messages contains the messages with open spans. It is read only with Peek, so it evicts the one that began first.
+	messages *simplelru.LRU[attempt, *message]
 }
 
 var _ profiler.Plugin = (*Plugin)(nil)
@@ -51,7 +50,7 @@ func New(cfg Config) (*Plugin, error) {
 	}
 
 	tracer := cmp.Or(cfg.Provider, otel.GetTracerProvider()).Tracer(scope)
-	evicted := func(_ string, m *message) { m.endLost(time.Now()) }
+	evicted := func(_ attempt, m *message) { m.endLost(time.Now()) }
 	// Only a size that is not positive is an error.
 	messages, _ := simplelru.NewLRU(cmp.Or(cfg.Messages, 100_000), evicted)
 	return &Plugin{tracer: tracer, messages: messages}, nil
@@ -64,10 +63,11 @@ func (p *Plugin) Observe(batch []profiler.Event) {
 	}
 }
 
-// observe starts or ends the span of one step. When the last workflow of a message ends, the spans that are still open
-// end too.
+// observe starts or ends the span of one step. When the workflow of a message ends, the spans that are still open end
+// too.
 func (p *Plugin) observe(ev *profiler.Event) {
-	m, _ := p.messages.Peek(ev.ID)
+	key := attempt{ev.ID, ev.Flight}
+	m, _ := p.messages.Peek(key)
 
 	// Create and end the span at once if the step belongs to no message, or if no start event was seen for
 	// its message. The profiler may drop start events, and omits those of short steps.
@@ -81,13 +81,10 @@ func (p *Plugin) observe(ev *profiler.Event) {
 	if ev.Phase == profiler.Started {
 		if m == nil {
 			m = &message{spans: map[uint32]trace.Span{}}
-			p.messages.Add(ev.ID, m)
+			p.messages.Add(key, m)
 		}
 		if _, twice := m.spans[ev.Order]; !twice {
 			m.spans[ev.Order] = p.start(m, ev)
-		}
-		if ev.Step.Kind() == profiler.Workflow {
-			m.workflows++
 		}
 		return
 	}
@@ -99,13 +96,9 @@ func (p *Plugin) observe(ev *profiler.Event) {
 	end(span, ev)
 	delete(m.spans, ev.Order)
 
-	endsWorkflow := ev.Step.Kind() == profiler.Workflow && started
-	if endsWorkflow {
-		m.workflows--
-	}
-	if m.workflows == 0 && (endsWorkflow || len(m.spans) == 0) {
+	if ev.Order == 1 || len(m.spans) == 0 {
 		m.endLost(ev.Time())
-		p.messages.Remove(ev.ID)
+		p.messages.Remove(key)
 	}
 }
 
@@ -113,11 +106,16 @@ func (p *Plugin) observe(ev *profiler.Event) {
 // returned, and before the tracer provider is shut down.
 func (p *Plugin) Close() { p.messages.Purge() }
 
+// attempt identifies one attempt of a message. Those of different workflows may overlap.
+type attempt struct {
+	id     string
+	flight uint32
+}
+
 // message contains the open OpenTelemetry spans of one message in flight.
 type message struct {
-	root      trace.SpanContext // root is the context of the message's first span.
-	spans     map[uint32]trace.Span
-	workflows int // workflows counts the workflows of the message that have started and not ended.
+	root  trace.SpanContext // root is the context of the message's first span.
+	spans map[uint32]trace.Span
 }
 
 // endLost ends the spans that are still open. They never received their end event, so they get the attribute
