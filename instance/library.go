@@ -48,7 +48,7 @@ func (m *Master) Context() context.Context { return m.term.Context() }
 // The list can grow after a network split: when the other side's master rejoins the cluster, its unfinished
 // messages are appended.
 //
-// To finish these messages, a new program uses [profiler.Step.Resume] instead.
+// For the messages of [profiler.Step.Deliver], use [profiler.Step.Resume].
 func (m *Master) InFlight() []mirror.Message {
 	known := map[string]bool{}
 	for _, msg := range m.inFlight {

@@ -584,13 +584,3 @@ func ExampleTimeout() {
 	fmt.Println(errors.Is(err, context.DeadlineExceeded))
 	// Output: true
 }
-
-func ExampleProfiler_OpenLongerThan() {
-	p, stop := listen()
-	_, span := p.Workflow("orders").Begin(context.Background(), "4711")
-	time.Sleep(2 * time.Millisecond)
-	fmt.Println(p.OpenLongerThan(time.Millisecond), p.OpenLongerThan(time.Hour))
-	span.End(nil)
-	stop()
-	// Output: [4711] []
-}

@@ -21,9 +21,8 @@ type shard struct {
 	gen    uint32 // how often buf and spare were swapped; shows whether an event is still in buf
 	closed bool   // whether Run has ended, so that no more events are accepted
 
-	open            map[string]*message // the messages that steps can find by their ids
-	mayHaveUnstored bool                // false only if all messages in open are of workflows made with Stored
-	failed          map[string]uint16   // number of the last attempt for each failed message, by the message's id
+	open   map[string]*message // the messages that steps can find by their ids
+	failed map[string]uint16   // number of the last attempt for each failed message, by the message's id
 
 	flight uint32        // value of Event.Flight for the newest message
 	free   *run          // linked list of run structs that can be used again
