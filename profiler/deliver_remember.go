@@ -15,8 +15,8 @@ import (
 // knows. If a later release of the program shortens or removes the time, that takes effect when d has passed since the
 // last delivery with d.
 //
-// With [Step.Begin] and [Step.Do], Remember applies to a workflow made with [Once]. It has no effect, and logs a warning,
-// on any other step, and if d is less than a second. Remember(0) is the same as no option.
+// With [Step.Begin] and [Step.Do], Remember applies to a workflow made with [Once]. It has no effect, and logs a
+// warning, on any other step, and if d is less than a second. Remember(0) is the same as no option.
 func Remember(d time.Duration) StepOption {
 	return func(s *Step) { s.remember = min(d, archive.MaxTime) }
 }

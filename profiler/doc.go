@@ -44,8 +44,8 @@
 // These hooks skip no step. A new master gets the unfinished messages from [Inherited], and the program decides what is
 // left to do for each. [Once] and [Dedupe] skip a message that is done.
 //
-// Both kinds of messages are stored by the same ledger. A [Plugin] receives the events of their steps, for metrics, logs
-// and traces.
+// Both kinds of messages are stored by the same ledger. A [Plugin] receives the events of their steps, for metrics,
+// logs and traces.
 //
 // The files are:
 //   - deliver*.go: Deliver, Effect, Undo, Each and Resume

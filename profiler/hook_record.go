@@ -206,7 +206,7 @@ func (r *record) end(c ledger.Call) error {
 // such failure is logged.
 func (p *Profiler) warnOfLostRecord(id string, err error) {
 	if !p.warnedOfLostRecord.Swap(true) {
-		p.warn(fmt.Sprintf("profiler: the message %.64q was not recorded; further failures are not logged: %v", id, err))
+		p.warn(fmt.Sprintf("profiler: the message %.64q was not recorded: %v; further ones are not logged", id, err))
 	}
 }
 
