@@ -147,6 +147,22 @@ func TestPayloadThatDoesNotFitIsLeftOut(t *testing.T) {
 	}
 }
 
+func TestCacheWithoutReplicationRefusesOnlyProducers(t *testing.T) {
+	a := start(t, "a", func(cfg *cache.Config) {
+		cfg.Caches = []cache.Spec{{Name: cache.DefaultName, Eternal: true, LocalPuts: true, LocalUpdates: true}}
+	})
+	a.promote(t, 1)
+	a.report(t, "o-1", beginAgain, endFailed, beginAgain, endCompleted)
+
+	session := a.ledger.NewSession()
+	defer session.Close()
+	_, err := session.Call(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Again, Workflow: "orders", Message: "o-2"})
+	must(t, err)
+	if _, err := session.Call(ledger.Call{Op: ledger.OpPublish, Step: "ship"}); !errors.Is(err, cache.ErrNoReplica) {
+		t.Errorf("the producer gets %v, want ErrNoReplica", err)
+	}
+}
+
 // startSmall returns a master whose cache keeps ten finished messages.
 func startSmall(t *testing.T) *side {
 	s := start(t, "a", func(cfg *cache.Config) {
@@ -161,13 +177,16 @@ func TestOnlyMessagesUnderOnceAreArchived(t *testing.T) {
 	a := startSmall(t)
 	start(t, "b", nil).follow(t, a, 1)
 	a.report(t, "once", beginOnce, endCompleted)
+	a.report(t, "odd (orders)", beginOnce, endCompleted)
 	a.report(t, "failed", beginOnce, endFailed)
 	a.report(t, "plain", beginAgain, endCompleted)
 	for i := range 30 {
 		a.report(t, fmt.Sprint(i), beginAgain, endCompleted)
 	}
 
-	for id, want := range map[string]ledger.AnswerState{"once": ledger.AnswerCompleted, "failed": "", "plain": ""} {
+	for id, want := range map[string]ledger.AnswerState{
+		"once": ledger.AnswerCompleted, "odd (orders)": ledger.AnswerCompleted, "odd": "", "failed": "", "plain": "",
+	} {
 		_, isStored := a.Get(id)
 		session := a.ledger.NewSession()
 		got, err := session.Call(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Once, Workflow: "orders", Message: id})

@@ -39,6 +39,12 @@ func (list *strandedList) add(id string) {
 	list.ids[id] = true
 }
 
+func (list *strandedList) isEmpty() bool {
+	list.mu.Lock()
+	defer list.mu.Unlock()
+	return len(list.ids) == 0
+}
+
 // isStranded is like [ledger.Record.IsStranded].
 func (m *Message) isStranded() bool { return m.stranded && m.State == Failed && !m.Cancelled() }
 
@@ -56,6 +62,9 @@ func isStrandedValue(value []byte) bool {
 func (s deliveryStore) Dropped() []string {
 	m := s.mirror
 	m.searchStranded()
+	if m.stranded.isEmpty() { // The status need not wait for the ledger then.
+		return nil
+	}
 
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -130,9 +130,16 @@ func (l *Ledger) isTaken(c *Call) bool {
 // hasCompleted reports whether the workflow of an OpBegin has completed its message, by the store or by the archive.
 func (l *Ledger) hasCompleted(c *Call) bool {
 	r, err := l.find(c.Workflow, c.Message)
+	if isLikeSecondKey(c.Workflow, c.Message) && r.Stage() == StageNew { // Unlike a delivery, it has its id as its key.
+		r = l.load(c.Message)
+		if r.Stage() != StageNew {
+			return !r.Delivered && r.isDoneBy(c.Workflow) && !delivery.Differ(c.Stamp, r.Stamp)
+		}
+	}
 	if err != nil || delivery.Differ(c.Stamp, r.Stamp) {
 		return false
 	}
+
 	l.loadFromArchive(&r, c)
 	return r.Stage() == StageDone
 }
@@ -246,7 +253,10 @@ func (p *reporting) inherit(last *Record, workflow string) {
 func (l *Ledger) saveStart(r *reservation, isNew bool) error {
 	store, isLimited := l.store.(Limited)
 	if !isNew || !isLimited {
-		return l.save(r)
+		if err := l.save(r); !errors.Is(err, ErrUnreplicated) { // That error refuses only the producers.
+			return err
+		}
+		return nil
 	}
 
 	if err := store.Room(r.Key, len(r.report.Payload), l.unwrittenReports); err != nil {
