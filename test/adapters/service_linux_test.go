@@ -177,6 +177,7 @@ func (p pushed) Subscribe(ctx context.Context, _ string) (<-chan *message.Messag
 	messages := make(chan *message.Message)
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		m := message.NewMessage(httphook.ID(r), []byte(httphook.ID(r)))
+		m.SetContext(ctx) // Like a broker's subscriber, it ends the context with the subscription.
 		messages <- m
 		select {
 		case <-m.Acked():
