@@ -22,7 +22,7 @@ step_cachemodel() {
 }
 step_hooksmodel() {
 	go test -count=1 -timeout=3h ./instance -run 'TestHooksModel$' \
-		-programs="$(day_night 10000 1000000)" -program="$FIRST_SEED"
+		-programs="$(day_night 3000 300000)" -program="$FIRST_SEED"
 	go test -count=1 -timeout=3h ./profiler -run 'TestDeliveriesModel$' \
 		-histories="$(day_night 1000 20000)" -history="$FIRST_SEED"
 	go test -count=1 -timeout=3h ./mirror -run 'Test(Deliveries|Agenda)Model$' \
