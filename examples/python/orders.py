@@ -58,8 +58,8 @@ def step(id, kind, name, phase, **more):
 
 
 def report(*steps):
-    """Send steps to the instance, and retry until it has accepted all of them. A step with
-    fence=True is accepted only once it is replicated, and only on the master."""
+    """Send steps to the instance, and retry until it has accepted all of them. The start of a
+    producer is accepted only once it is committed, and only on the master."""
     while True:
         status, answer = ask("POST", "/v1/steps", steps)
         if status == 200:
@@ -97,7 +97,7 @@ def pack(db):
 def send(db, carrier, id, parcel):
     """Send a parcel, and return whether the carrier has confirmed it."""
     # (3) Once this returns, the next master knows that the parcel may have been sent.
-    report(step(id, "workflow", "orders", "started"), step(id, "producer", "send", "started", fence=True))
+    report(step(id, "workflow", "orders", "started"), step(id, "producer", "send", "started"))
     try:
         # (4) The carrier ignores a request that repeats a key.
         request = urllib.request.Request(carrier, parcel.encode(), {"Idempotency-Key": id})

@@ -35,7 +35,7 @@ call() {
 }
 
 # report STEPS sends one step or a JSON array of steps. curl retries after a second on
-# 429 (overloaded) and 503 (no slave in sync). Do not add -o /dev/null: curl truncates
+# 429 (overloaded), 503 and 504 (no commit). Do not add -o /dev/null: curl truncates
 # its output file before a retry, and that fails for /dev/null.
 report() {
 	if ! said=$(call /v1/steps --retry 10 --retry-delay 1 -H 'Content-Type: application/json' --data-binary "$1"); then
@@ -67,9 +67,9 @@ work() {
 		mv "$file" "$inbox/.bad-$id"
 		return
 	fi
-	# With "fence":true, report returns only after the slaves have recorded that the
-	# publish begins. If it fails, the script exits without publishing.
-	report "[$(step "$id" service validate completed),$(step "$id" producer publish started ',"fence":true')]"
+	# report returns only after the cluster has committed the start of the producer.
+	# If it fails, the script exits without publishing.
+	report "[$(step "$id" service validate completed),$(step "$id" producer publish started)]"
 	if "$sink" "$id" "$file" "$(cat "$INTERLOK_HA_TOKEN_FILE")"; then
 		report "[$(step "$id" producer publish completed),$(step "$id" workflow orders completed)]"
 		rm "$file"
