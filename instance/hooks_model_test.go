@@ -197,7 +197,8 @@ func (w *hooksWorld) beginProducer(m *modelMessage, i int) {
 	isSkipped := m.truth.producers[i].isStored
 	isRefused := !isSkipped && (w.isCut || m.truth.isCancelled)
 	if runs != (!isSkipped && !isRefused) || (isRefused && err == nil) {
-		w.t.Errorf("the producer runs: %v, with the error %v; want skipped: %v, refused: %v", runs, err, isSkipped, isRefused)
+		w.t.Errorf("the producer runs: %v, with the error %v; want skipped: %v, refused: %v",
+			runs, err, isSkipped, isRefused)
 	}
 
 	switch {

@@ -27,7 +27,8 @@ func (r reporter) post(steps ...admin.Step) {
 }
 
 func order(id, phase string) admin.Step {
-	return admin.Step{ID: id, Kind: admin.StepWorkflow, Step: "orders", Phase: phase, Commit: phase != admin.StepStarted}
+	isEnd := phase != admin.StepStarted
+	return admin.Step{ID: id, Kind: admin.StepWorkflow, Step: "orders", Phase: phase, Commit: isEnd}
 }
 
 func producer(id, name, phase string) admin.Step {
@@ -46,7 +47,8 @@ func (r reporter) leave(prefix string) {
 		r.post(order(prefix+id, admin.StepStarted))
 	}
 	r.post(producer(prefix+"doubt", "ship", admin.StepStarted))
-	r.post(producer(prefix+"shipped", "ship", admin.StepStarted), producer(prefix+"shipped", "ship", admin.StepCompleted))
+	r.post(producer(prefix+"shipped", "ship", admin.StepStarted))
+	r.post(producer(prefix+"shipped", "ship", admin.StepCompleted))
 
 	parcel := producer(prefix+"parcels", "ship", admin.StepStarted)
 	parcel.Parcel = prefix + "parcel-1"
@@ -71,7 +73,8 @@ func (r reporter) expect(prefix string, want ...string) {
 		got = append(got, strings.ReplaceAll(text, prefix, ""))
 	}
 	if !slices.Equal(got, want) {
-		r.t.Errorf("in flight with the prefix %s are\n%s\nwant\n%s", prefix, strings.Join(got, "\n"), strings.Join(want, "\n"))
+		r.t.Errorf("in flight with the prefix %s are\n%s\nwant\n%s",
+			prefix, strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }
 

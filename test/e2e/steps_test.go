@@ -29,7 +29,7 @@ func TestStepsExample(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := lab.New(t, lab.Fast...)
+	c := lab.New(t, append([]string{"failover.cache.when.alone=block"}, lab.Fast...)...)
 	dir := func(name string) string {
 		d := filepath.Join(c.Dir, name)
 		if err := os.Mkdir(d, 0o700); err != nil {
@@ -64,8 +64,7 @@ if [ "$1" = o-3 ] && mkdir %[3]s; then exec sleep 1000; fi
 	}
 	put("o-0", "") // refused by the first step
 
-	// The first is alone: its fence finds no slave, and it must try again until
-	// one comes, in the same attempt.
+	// The first is alone, so its producer has to wait until a slave comes, in the same attempt.
 	c.Start("a", program, inbox, sink)
 	lab.Wait(t, "o-1 is at its fence", 3*soon, func() bool {
 		e, err := admin.NewClient(c.Socket("a")).InFlight(context.Background(), "", admin.CacheQuery{})
@@ -174,8 +173,9 @@ func TestStepsBody(t *testing.T) {
 		{begun, "200", `{"taken":1,"late":0}`},
 		{`[` + begun + `,{"id":"m-1","kind":"service","step":"validate","phase":"done"}]`, "400", `steps[1]: phase is \"done\"`},
 		{`{"id":"m-1"`, "400", "the body is no JSON"},
-		// There is nobody who could know of it after a crash.
-		{`{"id":"m-1","kind":"producer","step":"publish","phase":"started","fence":true}`, "503", `"kind":"no-replica"`},
+		// Without a quorum, a master works alone.
+		{`{"id":"m-1","kind":"producer","step":"publish","phase":"started"}`, "200", `"fence":{"token":`},
+		{`{"id":"m-2","kind":"producer","step":"p","phase":"started","fence":true}`, "409", "no workflow is open"},
 		{`{"id":"m-2","kind":"service","step":"validate","phase":"started"}`, "200", `{"taken":1,"late":1}`},
 		{`{"id":"m-1","kind":"workflow","step":"orders","phase":"completed"}`, "200", `{"taken":1,"late":0}`},
 	} {

@@ -20,7 +20,9 @@ import (
 
 // leave begins a message with a producer in the given phase, or with none for 0.
 func (m *master) leave(id string, repeats bool, producer profiler.Phase) {
-	m.reportStep(admin.Step{ID: id, Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted, Repeats: repeats})
+	start := admin.Step{ID: id, Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted}
+	start.Repeats = repeats
+	m.reportStep(start)
 	if producer != 0 {
 		m.report(id, admin.StepProducer, "ship", producer.String())
 	}

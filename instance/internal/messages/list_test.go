@@ -106,10 +106,12 @@ func TestRequestsDoNotReadTheWholeCache(t *testing.T) {
 func TestListNamesTheStepThatFailed(t *testing.T) {
 	m := newMaster(t)
 	for steps, want := range map[string]string{ // each is STEP, or STEP=ERROR, and the workflow comes last
-		"charge=declined release w=order:declined":      "charge",
-		"charge=declined release=gone w=declined":       "charge",
-		"card=declined pay=pay:declined w=pay:declined": "card",
-		"lookup=timeout lookup check w=invalid":         "check",
+		"charge=declined release w=order:declined":          "charge",
+		"charge=declined release=gone w=declined":           "charge",
+		"card=declined pay=pay:declined w=pay:declined":     "card",
+		"hint=slow charge=declined release w=sorry":         "charge",
+		"lookup=timeout lookup ship=timeout undo w=timeout": "ship",
+		"lookup=timeout lookup check w=invalid":             "check",
 	} {
 		m.report(steps, "workflow", "w", "started")
 		for step := range strings.FieldsSeq(steps) {

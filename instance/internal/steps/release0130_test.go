@@ -44,7 +44,8 @@ func TestLineOfAFenceGetsTheLease(t *testing.T) {
 		for _, wantsCommit := range []bool{true, false} {
 			a, hasWaited := r.line(parse("m1 producer p started fence")[0], true)
 			if a.Fence == nil || a.Fence.ForMs != time.Hour.Milliseconds() || hasWaited != wantsCommit {
-				t.Errorf("the permission is %+v after a commit: %v; want the lease after %v", a.Fence, hasWaited, wantsCommit)
+				t.Errorf("the permission is %+v after a commit: %v; want the lease after %v",
+					a.Fence, hasWaited, wantsCommit)
 			}
 		}
 	})
@@ -62,7 +63,8 @@ func TestPhaseRunningOnlyCommits(t *testing.T) {
 func TestWovenEndCountsOnlyForAParcel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
-		r.must("m2 workflow w failed", "m1 workflow w started", "m1 producer p started parcel=p1", "m1 producer p failed")
+		r.must("m2 workflow w failed", "m1 workflow w started")
+		r.must("m1 producer p started parcel=p1", "m1 producer p failed")
 
 		for id, want := range map[string]bool{"p1": true, "m2": false} {
 			end := parse(id + " workflow p completed")[0]

@@ -96,7 +96,8 @@ func TestWithoutThePluginFailoverReportsReachOnlyThePlugins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, func(_ *rig, cfg *Config, _ *profiler.Config) { cfg.OnlyPlugins = true })
 		r.refused(admin.KindRefused, "plugin is disabled", "m1 workflow w started", "m1 producer p started fence")
-		if a := r.must("m1 producer p started", "m1 producer p completed", "m1 workflow w completed commit"); a.Fence != nil {
+		a := r.must("m1 producer p started", "m1 producer p completed", "m1 workflow w completed commit")
+		if a.Fence != nil {
 			t.Errorf("the answer has the permission %+v, want none", a.Fence)
 		}
 

@@ -129,7 +129,8 @@ func (t *Tracker) endWorkflow(st *admin.Step) (*commit, error) {
 	}
 	if m.workflow != end.workflow {
 		return nil, apierror.New(admin.KindRefused,
-			fmt.Sprintf("the message %.64q is open in the workflow %.64q, not in %.64q", st.ID, m.workflow.name, st.Step),
+			fmt.Sprintf("the message %.64q is open in the workflow %.64q, not in %.64q",
+				st.ID, m.workflow.name, st.Step),
 			"report the end with the workflow's name and instance as at its start")
 	}
 
@@ -158,14 +159,16 @@ func inFlightError(st *admin.Step) error {
 		hint = "a Go program has it; wait for its end, or use another id"
 	}
 
-	err := &profiler.DuplicateError{ID: st.ID}
-	return &admin.Error{Kind: admin.KindDuplicate, State: admin.MessageInFlight, Detail: err.Error(), Mend: hint, Err: err}
+	return duplicateError(&profiler.DuplicateError{ID: st.ID}, admin.MessageInFlight, hint)
 }
 
 func doneError(id string) error {
 	const hint = "it need not be delivered again"
-	err := &profiler.DuplicateError{ID: id, Done: true}
-	return &admin.Error{Kind: admin.KindDuplicate, State: admin.MessageDone, Detail: err.Error(), Mend: hint, Err: err}
+	return duplicateError(&profiler.DuplicateError{ID: id, Done: true}, admin.MessageDone, hint)
+}
+
+func duplicateError(err error, state, hint string) error {
+	return &admin.Error{Kind: admin.KindDuplicate, State: state, Detail: err.Error(), Mend: hint, Err: err}
 }
 
 func cancelledError(id string) error {
