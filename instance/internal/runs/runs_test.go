@@ -13,7 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	messages "github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -49,7 +49,7 @@ func newSide(t *testing.T, name string, change func(*cache.Config)) *side {
 	p, _ := profiler.New(profiler.Config{Plugins: []profiler.Plugin{s.mirror}})
 	s.Engine, _ = New(Config{
 		Cache: c, Get: s.mirror.Get, Profiler: p, Instance: name,
-		ReportedBefore: s.mirror.Deliveries().(ledger.Keeper).Ledger().ReportedBefore,
+		ReportedBefore: s.mirror.Deliveries().(messages.Keeper).Ledger().ReportedBefore,
 		Master:         func() bool { return true }, Other: func() string { return "" },
 	})
 	var running sync.WaitGroup
