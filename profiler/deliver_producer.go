@@ -44,7 +44,7 @@ func (a *attempt) mayRun(ctx context.Context, s *Step) bool {
 	return a.effects.hasPermitted()
 }
 
-// failIfProducerRefused is called when Do has not called its function because of err. If that is the refusal of
+// failIfProducerRefused is called when a step certainly does not run because of err. If that is the refusal of
 // checkProducer, the delivery cannot succeed. Otherwise a handler that ignores the error, or marks it as permanent,
 // would end its message without the send.
 func failIfProducerRefused(ctx context.Context, err error) {

@@ -27,6 +27,11 @@ func (s *Step) BeginPayload(ctx context.Context, id string, payload []byte) (con
 
 	ctx, sp, err := s.enter(ctx, id, payload)
 	if err != nil {
+		// Woven code declares with this key that it obeys a refusal, as Do does. Other callers may send all the same.
+		if ctx.Value((*Step)(nil)) == s {
+			failIfProducerRefused(ctx, err)
+		}
+
 		// If ctx has ended, its cause would hide err.
 		refused, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 		cancel(err)

@@ -6,6 +6,7 @@ package woven
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	"sync"
 	"unicode/utf8"
@@ -42,7 +43,8 @@ type Step struct {
 	name    string
 	options []profiler.StepOption
 
-	steps sync.Map // steps has a *profiler.Step for each *profiler.Profiler with which the function has run.
+	warned sync.Once
+	steps  sync.Map // steps has a *profiler.Step for each *profiler.Profiler with which the function has run.
 }
 
 // New creates a step of the kind that profiler.ParseKind returns.
@@ -73,7 +75,13 @@ func (s *Step) Begin(ctx context.Context, id func() string) (context.Context, pr
 		return ctx, profiler.Span{}, nil
 	}
 
-	ctx, span := s.in(p).Begin(ctx, readID(id))
+	step := s.in(p)
+	if s.kind == profiler.Producer {
+		// This declares that the function does not run after a refusal, so that a delivery around it fails as with Do.
+		ctx = context.WithValue(ctx, (*profiler.Step)(nil), step)
+	}
+
+	ctx, span := step.Begin(ctx, readID(id))
 	if mayBeRefused && span == (profiler.Span{}) && ctx.Err() != nil {
 		return ctx, span, context.Cause(ctx)
 	}
@@ -83,6 +91,7 @@ func (s *Step) Begin(ctx context.Context, id func() string) (context.Context, pr
 		err = fmt.Errorf("profiler: the producer %s has no context, and its id is that of no running workflow; "+
 			"add a parameter for the context, and pass that of its caller", s.name)
 		span.End(&err)
+		s.warned.Do(func() { slog.Warn(err.Error()) }) // The caller may ignore the error.
 	}
 	return ctx, span, err
 }

@@ -33,6 +33,14 @@ func TestProducerInsideDeliverNeedsAnEffect(t *testing.T) {
 	}
 
 	err = p.Workflow("orders").Deliver(t.Context(), "o-2", func(ctx context.Context) error {
+		_ = send(ctx)
+		return nil
+	})
+	if err == nil {
+		t.Error("a handler that ignores the refusal has completed its message without the mail")
+	}
+
+	err = p.Workflow("orders").Deliver(t.Context(), "o-3", func(ctx context.Context) error {
 		_, err := profiler.Effect(ctx, "notify", "", func(ctx context.Context, _ string) (bool, error) {
 			return true, send(ctx)
 		})
