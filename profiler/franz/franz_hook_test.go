@@ -33,6 +33,6 @@ func TestHookKeepsARefusedRecordFromTheBroker(t *testing.T) {
 		t.Errorf("error of the record outside the workflow = %v, want nil", err)
 	}
 	if inside.Err() == nil || refused.Topic != "out" {
-		t.Errorf("the refused record has the error %v and the topic %q, want an error and out", inside.Err(), refused.Topic)
+		t.Errorf("refused record: error = %v, topic = %q; want an error and out", inside.Err(), refused.Topic)
 	}
 }
