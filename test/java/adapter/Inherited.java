@@ -26,10 +26,6 @@ public class Inherited {
     });
     if (!second) Main.awaitFile("idle");
 
-    deliver("just-done", Cases.message("m"));
-    deliver("met-twice", Cases.message("m"));
-    if (second) deliver("met-twice", Cases.message("m"));
-    deliver("same-file", fromFolder("1000"));
     deliver("later-file", fromFolder(second ? "2000" : "1000"));
     deliver("other-content", named(new DefaultAdaptrisMessageImp("run-" + second)));
     deliver("other-publish", Cases.message("m"), new Query());
@@ -51,14 +47,6 @@ public class Inherited {
     AdaptrisMessage http = Cases.message("m");
     http.getObjectHeaders().put("jettyWrapper", "a caller");
     deliver("awaited", http);
-    Service notify = new Main.Step("notify") {
-      @Override
-      public void doService(AdaptrisMessage m) {
-        if ("file-null".equals(m.getMetadataValue("producedname"))) Main.write("published", "name", "metadata");
-      }
-    };
-    Cases.workflow("named", Cases.to("named"), notify).onAdaptrisMessage(Cases.message("m"));
-    deliver("same-jms-id", Cases.fromJms("ID:1"));
     deliver("streamed", named(new Streamed()));
     Cases.workflow("response", new Main.Producing(new RandomAdapter.Answering("response")))
         .onAdaptrisMessage(Cases.message("m"));
@@ -69,11 +57,25 @@ public class Inherited {
     }
     Cases.workflow("other-parts", new Query(), new Main.Splitter(Cases.to("other-parts")))
         .onAdaptrisMessage(Cases.message("m"));
+    splitById("stored-id", new Foreign(), Cases.to("stored-id"));
+    splitById("two-by-id", Cases.to("data-by-id"), Cases.to("marker-by-id"));
+
+    // These messages have to be recognised. They come last, because the jar looks back only two seconds.
+    deliver("just-done", Cases.message("m"));
+    deliver("met-twice", Cases.message("m"));
+    if (second) deliver("met-twice", Cases.message("m"));
+    deliver("same-file", fromFolder("1000"));
+    Service notify = new Main.Step("notify") {
+      @Override
+      public void doService(AdaptrisMessage m) {
+        if ("file-null".equals(m.getMetadataValue("producedname"))) Main.write("published", "name", "metadata");
+      }
+    };
+    Cases.workflow("named", Cases.to("named"), notify).onAdaptrisMessage(Cases.message("m"));
+    deliver("same-jms-id", Cases.fromJms("ID:1"));
     Cases.workflow("pooled", new RandomAdapter.Splitter("split", Cases.to("pooled"), true))
         .onAdaptrisMessage(Cases.message("m"));
     splitById("by-id", Cases.to("appends-by-id"));
-    splitById("stored-id", new Foreign(), Cases.to("stored-id"));
-    splitById("two-by-id", Cases.to("data-by-id"), Cases.to("marker-by-id"));
 
     WorkflowImp retried = Cases.workflow("retried", Cases.to("before-failure"), new Flaky(), Cases.to("after-failure"));
     retried.onAdaptrisMessage(Cases.message("m"));
