@@ -143,7 +143,10 @@ func (r *report) printSummary() {
 	}
 	for _, l := range r.lines {
 		if time, memory := r.growth(l); max(time, memory) > growthLimit {
-			printRow(l.name, fmt.Sprintf("time and memory grow by %.1f and %.1f", time, memory))
+			// If the baseline's time has grown as much, the machine has probably slowed down between the two lines.
+			base := l.base.seconds() / r.find(l.tenth).base.seconds()
+			printRow(l.name, fmt.Sprintf("time grows by %.1f (the baseline's by %.1f), and memory by %.1f",
+				time, base, memory))
 		}
 	}
 	for _, l := range r.lines {
