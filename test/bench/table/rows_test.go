@@ -123,8 +123,8 @@ var groups = []group{
 		{"dashboard/counts", 1, storedUnit, stored[1:], inbox},
 		{"dashboard/status", 1, storedUnit, stored[1:], inbox},
 		// These come last, because they add messages. The cache is full, so each one moves another to the archive.
-		{"run/deliver-beside", 1, "earlier messages", stored[2:], inbox},
-		{"run/deliver-beside", 64, "earlier messages", stored[2:], inbox},
+		{"deliver-beside", 1, "earlier messages", stored[2:], inbox},
+		{"deliver-beside", 64, "earlier messages", stored[2:], inbox},
 	}},
 }
 
