@@ -80,7 +80,7 @@ type Step struct {
 	Digest string `json:"digest,omitempty"`
 	// Parcel is for a producer that sends a message with an id of its own, such as one shipment of an order. Set it to
 	// the shipment's id when you report the producer's start. The order's cache entry then lists that id in its field
-	// "parcels", and the shipment gets its own cache entry.
+	// "parcels". With Fence, the shipment also gets its own cache entry.
 	Parcel string `json:"parcel,omitempty"`
 	// Once rejects duplicate messages. If it is set, starting a workflow fails with an error of the kind "duplicate"
 	// when this instance is still processing the message, or when the message has already been processed.

@@ -32,6 +32,10 @@ func (s *Step) BeginPayload(ctx context.Context, id string, payload []byte) (con
 			failIfProducerRefused(ctx, err)
 		}
 
+		if s.kind == Workflow {
+			ctx = context.WithValue(ctx, refusedWorkflowKey{}, s)
+		}
+
 		// If ctx has ended, its cause would hide err.
 		refused, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 		cancel(err)
@@ -39,6 +43,10 @@ func (s *Step) BeginPayload(ctx context.Context, id string, payload []byte) (con
 	}
 	return ctx, sp
 }
+
+// refusedWorkflowKey marks the context of a workflow that Begin has refused. If its caller goes on all the same, the
+// producers are refused too, because nothing would record them.
+type refusedWorkflowKey struct{}
 
 // enter begins the step, or returns why it must not run. The caller need not end the span after an error.
 func (s *Step) enter(ctx context.Context, id string, payload []byte) (context.Context, Span, error) {
@@ -129,18 +137,5 @@ func WrapID[M any](
 			}
 		}
 		return s.run(ctx, id(m), payload, func(ctx context.Context) error { return fn(ctx, m) })
-	}
-}
-
-// Dedupe returns a function that calls fn for a message, unless seen.Seen reports that the message is done.
-// In that case the function returns nil. A message without an id is always passed to fn.
-func Dedupe[M interface{ ID() string }](
-	seen interface{ Seen(id string) bool }, fn func(ctx context.Context, m M) error,
-) func(ctx context.Context, m M) error {
-	return func(ctx context.Context, m M) error {
-		if id := m.ID(); id != "" && seen.Seen(id) {
-			return nil
-		}
-		return fn(ctx, m)
 	}
 }

@@ -24,6 +24,8 @@ var errFenceWithoutLedger = fmt.Errorf("profiler: a fenced step was refused: %w"
 // A fenced step of any kind counts as a producer, and never runs without a committed start. Outside of any workflow it
 // is therefore recorded as a message of its own. It is refused with [ErrNoID] if it has no id then, and with [ErrEnded]
 // if the workflow of its message has returned. It is also refused if the profiler lacks the plugin failover.
+//
+// If the step's argument has an id of its own, that id is done when the step has succeeded, so [Dedupe] skips it.
 func Fence() StepOption { return func(s *Step) { s.fenced = true } }
 
 // Fenced reports whether the step was made with [Fence].

@@ -114,9 +114,12 @@ func (gatekeeper) Fence(ctx context.Context, _ string, _ profiler.Event) (contex
 	return ctx, nil
 }
 
-func TestPluginThatExpectsToFenceIsRejected(t *testing.T) {
+func (gatekeeper) Resume(context.Context, profiler.Event) {}
+
+func TestPluginThatExpectsToPrecedeAStepIsRejected(t *testing.T) {
 	_, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{gatekeeper{}}})
 	wantText(t, err, "has a method Fence")
+	wantText(t, err, "has a method Resume")
 }
 
 var errRan = errors.New("it ran")

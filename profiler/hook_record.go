@@ -157,6 +157,10 @@ func (r *record) beginProducer(s *Step, run, parcel string) error {
 
 	c := ledger.Call{Op: ledger.OpPublish, Step: s.storedName(ledger.MaxReported), Run: run, Parcel: parcel}
 	c.Instance = ledger.Cut(s.instance, ledger.MaxReported)
+	if parcel != "" && !s.fenced {
+		c.Mode = ledger.Listed
+	}
+
 	answer, err := r.call(c)
 	switch {
 	case err != nil:
@@ -216,8 +220,9 @@ type entry struct {
 	delivered *attempt
 	record    *record
 
-	run    string // its ledger.Call.Run; empty for a workflow that is not also a producer
-	parcel string
+	run    string        // its ledger.Call.Run; empty for a workflow that is not also a producer
+	parcel string        // the parcel whose record ends with this fenced step, or ""
+	sender *parcelSender // nil unless Dedupe waits for the success of this producer
 	// isProducer says that the step has begun with ledger.OpPublish, and endsMessage that it has begun its message.
 	isProducer, endsMessage bool
 	// release is nil unless the step is fenced. It is called after the ledger has received the step's outcome.
@@ -244,6 +249,9 @@ func (e *entry) end(failure string, took time.Duration) error {
 		e.delivered.post(c)
 	} else if e.run != "" {
 		e.record.post(c)
+	}
+	if e.sender != nil && failure == "" {
+		e.sender.call.sent.Store(e.sender)
 	}
 	if e.release != nil {
 		e.release(failure != "")

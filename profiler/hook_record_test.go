@@ -123,15 +123,32 @@ func TestRulesOfAProducer(t *testing.T) {
 		close(committed)
 	})
 
-	showRule(t, "with an id of its own it belongs to its caller, and that id is done with it", func(r *rig) {
+	showRule(t, "with an id of its own it belongs to its caller, and with Fence that id is done", func(r *rig) {
 		ctx, _ := r.orders.Begin(r.Context(), "o-1")
-		r.equal(r.p.Producer("ship").Do(ctx, "p-1", succeed), nil)
-		r.equal(r.p.Producer("ship").Do(ctx, "p-2", forbidden), errRan)
+		r.equal(r.p.Producer("ship", profiler.Fence()).Do(ctx, "p-1", succeed), nil)
+		r.equal(r.p.Producer("ship", profiler.Fence()).Do(ctx, "p-2", forbidden), errRan)
 
 		for id, want := range map[string]ledger.AnswerState{"p-1": ledger.AnswerCompleted, "p-2": "", "o-1": ""} {
 			answer, _ := r.ledger.NewSession().Call(ledger.Call{Op: ledger.OpSeen, Message: id})
 			r.equal(answer.State, want)
 		}
+	})
+
+	showRule(t, "without Fence it leaves the id that it sends to later steps", func(r *rig) {
+		ctx, span := r.orders.Begin(r.Context(), "o-1")
+		r.equal(r.p.Producer("mails").Do(ctx, "m-1", succeed), nil)
+		r.equal(strings.Join(r.record().Report.Parcels, " "), "m-1")
+		span.End(nil)
+
+		r.equal(r.ledger.Seen("m-1"), false)
+		r.equal(r.p.Workflow("mails", profiler.Once()).Do(r.Context(), "m-1", forbidden), errRan)
+	})
+
+	showRule(t, "it does not run in a workflow that Begin has refused", func(r *rig) {
+		_, first := r.orders.Begin(r.Context(), "o-1")
+		ctx, _ := r.p.Workflow("billing").Begin(r.Context(), "o-1")
+		first.End(nil)
+		r.wantDuplicate(r.producing(r.never)(ctx), false)
 	})
 
 	showRule(t, "if its message is not recorded, the workflow runs, but the producer does not", func(r *rig) {

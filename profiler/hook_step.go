@@ -27,6 +27,10 @@ func (s *Step) enterStep(ctx context.Context, id string) (context.Context, Span,
 	if s.fenced {
 		return s.enterUnhosted(ctx, m, id)
 	}
+	if s.publishes() && ctx.Err() != nil && ctx.Value(refusedWorkflowKey{}) != nil {
+		why := context.Cause(ctx)
+		return ctx, Span{}, fmt.Errorf("profiler: the producer %.64q is refused with its workflow: %w", s.name, why)
+	}
 
 	ctx, sp := s.join(ctx, m, parent, id)
 	if isRecorded && sp.run != nil && !s.publishes() {
@@ -91,22 +95,26 @@ func (s *Step) requestPermission(ctx context.Context, e *entry, m *message, id s
 	began := time.Now()
 	r := m.record
 	run := m.nextRun()
+	var parcel string
 	if id != m.id && isReportable(id) {
-		e.parcel = id
+		parcel = id
 	}
 
-	err := r.beginProducer(s, run, e.parcel)
+	err := r.beginProducer(s, run, parcel)
 	if err != nil {
 		return ctx, err
 	}
 
 	e.record = r
 	if s.fenced {
+		e.parcel = parcel
 		ctx, e.release = s.fenceWithLease(ctx, began, r, run)
 		if ctx.Err() != nil {
 			r.post(ledger.Call{Op: ledger.OpPublishEnd, Mode: ledger.Withdrawn, Run: run, Parcel: e.parcel})
 			return ctx, context.Cause(ctx)
 		}
+	} else if parcel != "" {
+		e.sender = s.senderFor(ctx, r, parcel)
 	}
 
 	e.run = run

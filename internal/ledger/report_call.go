@@ -19,12 +19,17 @@ const (
 const (
 	OpPublish    Op = "publish"     // commits the start of a producer
 	OpPublishEnd Op = "publish-end" // stores its outcome
+	OpParcel     Op = "parcel"      // records a parcel as done, after its producer has begun with Listed
 	OpCommit     Op = "commit"      // waits until all that is recorded is committed
 	OpSeen       Op = "seen"        // answers AnswerCompleted if a message or a parcel is done
 )
 
 // Begun is the mode of OpPublish for a producer that has begun without asking. The call waits for nothing.
 const Begun Mode = "begun"
+
+// Listed is the mode of OpPublish for a producer whose message only lists its parcel. Other steps may still have to
+// process that id, and would be skipped if it had a record that is done.
+const Listed Mode = "listed"
 
 // Interrupted is the mode of OpEnd for a reported message that has failed through the cluster's fault. It stays in
 // flight.

@@ -2,10 +2,10 @@ package ledger
 
 import "slices"
 
-// A parcel is something that a producer publishes under an id of its own. Its message lists that id, and the id gets a
-// record, by which a later attempt can skip the parcel. The store does not count that record as in flight, because a
-// program takes each record in flight for the input of a workflow. An error in writing it is ignored, because the
-// message still lists the id.
+// A parcel is something that a producer publishes under an id of its own. Its message lists that id. If the program
+// asks for it, the id also gets a record, by which a later attempt can skip the parcel. The store does not count that
+// record as in flight, because a program takes each record in flight for the input of a workflow. An error in writing
+// it is ignored, because the message still lists the id.
 
 // These are the errors of a parcel that has failed without an error of its own.
 const (
@@ -76,6 +76,17 @@ func (l *Ledger) beginParcel(of string, call *run) (before *Record) {
 	r.Report = &Report{PartOf: of, Steps: []Step{{Name: call.Name, Kind: producer, Attempt: r.Attempts}}}
 	l.saveParcel(&r)
 	return &last
+}
+
+// completeParcel carries out OpParcel for the message "of".
+func (l *Ledger) completeParcel(of string, c *Call) error {
+	if !isValidName(c.Step) || !isValidName(c.Parcel) {
+		return errBadReport
+	}
+
+	l.beginParcel(of, &run{Step: Step{Name: c.Step}, parcel: c.Parcel})
+	l.endParcel(of, c.Parcel, "")
+	return nil
 }
 
 // withdrawParcel restores the record of a parcel whose producer has not run. A parcel that had none fails.

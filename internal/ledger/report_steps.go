@@ -64,7 +64,9 @@ func (s *Session) publish(r *reservation, c *Call) (Answer, error) {
 	}
 
 	isParallel := slices.ContainsFunc(p.running, run.isProducer)
-	call.parcelBefore = l.beginParcel(r.Key, &call)
+	if c.Mode != Listed {
+		call.parcelBefore = l.beginParcel(r.Key, &call)
+	}
 	r.beginRun(call)
 
 	// Each write contains the whole record, so parallel producers share one write just before their commit.

@@ -76,9 +76,10 @@ func applyBeside(t *testing.T, others int, c ledger.Call) (reads, searches int) 
 	}
 	switch c.Op {
 	case ledger.OpBegin:
-	case ledger.OpPublish, ledger.OpPublishEnd:
+	case ledger.OpPublish, ledger.OpPublishEnd, ledger.OpParcel:
 		must(program.Call(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Again, Workflow: "orders", Message: "reported"}))
 		c.Step = "ship"
+		c.Parcel = "p-1"
 	default:
 		begin("in progress")
 	}

@@ -22,9 +22,11 @@ type story struct {
 	profiler *profiler.Profiler
 }
 
-func (s story) begin(ctx context.Context, kind profiler.Kind, name, id string) (context.Context, func(error)) {
+func (s story) begin(
+	ctx context.Context, kind profiler.Kind, name, id string, options ...profiler.StepOption,
+) (context.Context, func(error)) {
 	s.t.Helper()
-	ctx, span := s.profiler.Step(kind, name).Begin(ctx, s.prefix+id)
+	ctx, span := s.profiler.Step(kind, name, options...).Begin(ctx, s.prefix+id)
 	if refused := context.Cause(ctx); refused != nil {
 		s.t.Fatal(refused)
 	}
@@ -39,6 +41,13 @@ func (s story) workflow(ctx context.Context, name string) (context.Context, func
 func (s story) ship(ctx context.Context, id string) func(error) {
 	s.t.Helper()
 	_, end := s.begin(ctx, profiler.Producer, "ship", id)
+	return end
+}
+
+// shipParcel begins the producer with Fence, so that its parcel gets an entry.
+func (s story) shipParcel(ctx context.Context, id string) func(error) {
+	s.t.Helper()
+	_, end := s.begin(ctx, profiler.Producer, "ship", id, profiler.Fence())
 	return end
 }
 
@@ -114,10 +123,10 @@ var stories = map[string]func(ctx context.Context, s story){
 	},
 	"parcels": func(ctx context.Context, s story) {
 		ctx, end := s.workflow(ctx, "orders")
-		s.ship(ctx, "p1")(nil)
+		s.shipParcel(ctx, "p1")(nil)
 		s.want("p1", "done ship 1 of=order")
 		s.want("order", "in-flight orders 1 published=ship parcels=p1")
-		second, third := s.ship(ctx, "p2"), s.ship(ctx, "p3")
+		second, third := s.shipParcel(ctx, "p2"), s.shipParcel(ctx, "p3")
 		s.want("p3", "in-flight  1 doubt=ship of=order")
 		second(errClosed)
 		third(nil)

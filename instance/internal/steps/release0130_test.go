@@ -64,7 +64,7 @@ func TestWovenEndCountsOnlyForAParcel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		r.must("m2 workflow w failed", "m1 workflow w started")
-		r.must("m1 producer p started parcel=p1", "m1 producer p failed")
+		r.must("m1 producer p started fence parcel=p1", "m1 producer p failed")
 
 		for id, want := range map[string]bool{"p1": true, "m2": false} {
 			end := parse(id + " workflow p completed")[0]

@@ -90,6 +90,9 @@ func startOf(m *openMessage, st *admin.Step, r *run) ledger.Call {
 	call.Op = ledger.OpPublish
 	call.Fingerprint = st.Digest
 	call.Parcel = r.parcel
+	if r.parcel != "" && !st.Fence {
+		call.Mode = ledger.Listed
+	}
 	return call
 }
 

@@ -94,14 +94,15 @@ func TestEndOfAProducerEndsEachParcelThatWasPermitted(t *testing.T) {
 		r := newRig(t)
 		r.must("m1 workflow w started")
 		for i := range parcels {
-			r.must(fmt.Sprint("m1 producer ship started parcel=p", i))
+			r.must(fmt.Sprint("m1 producer ship started fence parcel=p", i))
 		}
+		r.must("m1 producer ship started parcel=listed")
 
 		r.slowness = 6 * time.Second
-		r.refused(admin.KindTimeout, "do not publish", "m1 producer ship started parcel=late")
+		r.refused(admin.KindTimeout, "do not publish", "m1 producer ship started fence parcel=late")
 		r.must("m1 producer ship started", "m1 producer ship completed")
 
-		for id, want := range map[string]bool{"p0": true, "p299": true, "late": false} {
+		for id, want := range map[string]bool{"p0": true, "p299": true, "listed": false, "late": false} {
 			if got := r.cfg.Ledger.Seen(id); got != want {
 				t.Errorf("the parcel %s is done: %v, want %v", id, got, want)
 			}
