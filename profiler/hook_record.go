@@ -82,7 +82,7 @@ func (s *Step) beginRecord(ctx context.Context, id string, payload []byte) (*rec
 
 // begin sends the start of the workflow s.
 func (r *record) begin(ctx context.Context, s *Step, payload []byte) (_ ledger.Answer, err error) {
-	if !isReportable(r.id) {
+	if !s.profiler.canRecord(r.id) {
 		return ledger.Answer{}, fmt.Errorf("the id %.64q must be UTF-8 of at most %d bytes; encode or hash it",
 			r.id, ledger.MaxReported)
 	}
@@ -113,7 +113,13 @@ func (s *Step) beginError(id string, cause error) error {
 	return fmt.Errorf("profiler: %.64q does not run for the message %.64q: %w", s.name, id, cause)
 }
 
-// isReportable reports whether the ledger can store id as that of a message or a parcel.
+// canRecord reports whether the ledger can store id as that of a message or a parcel. One in this process accepts any
+// bytes.
+func (p *Profiler) canRecord(id string) bool {
+	return isReportable(id) || (p.deliveries.session != nil && len(id) <= ledger.MaxReported)
+}
+
+// isReportable is like canRecord for the ledger of an instance in another process.
 func isReportable(id string) bool { return len(id) <= ledger.MaxReported && utf8.ValidString(id) }
 
 // storedName returns the name of the step as the ledger accepts it.

@@ -151,11 +151,17 @@ func TestRulesOfAProducer(t *testing.T) {
 		r.wantDuplicate(r.producing(r.never)(ctx), false)
 	})
 
+	showRule(t, "a ledger in the process records its message and its parcel under binary ids", func(r *rig) {
+		ctx, span := r.orders.Begin(r.Context(), "\xff1")
+		r.equal(r.p.Producer("ship", profiler.Fence()).Do(ctx, "\xff2", succeed), nil)
+		span.End(nil)
+		r.equal(r.ledger.Seen("\xff1") && r.ledger.Seen("\xff2"), true)
+	})
+
 	showRule(t, "if its message is not recorded, the workflow runs, but the producer does not", func(r *rig) {
-		for _, id := range []string{"\xff", strings.Repeat("x", ledger.MaxReported+1)} {
-			r.equal(r.orders.Do(r.Context(), id, forbidden), errRan)
-			r.contains(r.orders.Do(r.Context(), id, r.producing(r.never)), "encode or hash it")
-		}
+		id := strings.Repeat("x", ledger.MaxReported+1)
+		r.equal(r.orders.Do(r.Context(), id, forbidden), errRan)
+		r.contains(r.orders.Do(r.Context(), id, r.producing(r.never)), "encode or hash it")
 
 		r.ledger.End()
 		r.equal(r.orders.Do(r.Context(), "o-1", succeed), nil)

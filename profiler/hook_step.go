@@ -96,7 +96,7 @@ func (s *Step) requestPermission(ctx context.Context, e *entry, m *message, id s
 	r := m.record
 	run := m.nextRun()
 	var parcel string
-	if id != m.id && isReportable(id) {
+	if id != m.id && s.profiler.canRecord(id) {
 		parcel = id
 	}
 
