@@ -439,6 +439,9 @@ func TestInheritedMessageThatFailsIsReportedUntilItIsDealtWith(t *testing.T) {
 			m.report("1", admin.StepWorkflow, "orders", admin.StepFailed)
 
 			m.advises("1", "no master continues it")
+			if !m.show("1", true).Dropped {
+				t.Error("the message is not shown as dropped, so the dashboard offers no cancel")
+			}
 			if got := m.cfg.Mirror.Deliveries().Dropped(); !slices.Equal(got, m.listed(admin.MessageFailed)) {
 				t.Errorf("the status names %q, want the failed message", got)
 			}
