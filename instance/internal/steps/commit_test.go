@@ -80,3 +80,18 @@ func TestRequestMayAllowMoreTimeThanTheLedger(t *testing.T) {
 		})
 	}
 }
+
+func TestEndThatNobodyAwaitsIsAnsweredAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.must("m1 workflow w started", "m1 producer p completed")
+
+		if _, hasWaited := r.line(parse("m1 workflow w completed")[0], false); hasWaited {
+			t.Error("the line has waited for a commit")
+		}
+		if r.cfg.Ledger.Committing() {
+			t.Error("the ledger counts a call that waits for its commit")
+		}
+		r.wantRecord("m1", "done 1:")
+	})
+}

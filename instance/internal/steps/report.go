@@ -3,6 +3,7 @@ package steps
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -20,7 +21,7 @@ func (t *Tracker) Report(ctx context.Context, list []admin.Step) (a admin.StepsA
 	firstEnd := 0
 	for a.Taken < len(list) && err == nil {
 		var end *commit
-		end, err = t.take(ctx, &list[a.Taken], &a)
+		end, err = t.take(ctx, &list[a.Taken], !hasRun(list[a.Taken:]), &a)
 		if end != nil && len(ends) == 0 {
 			firstEnd = a.Taken
 		}
@@ -54,10 +55,23 @@ func (t *Tracker) Report(ctx context.Context, list []admin.Step) (a admin.StepsA
 	return a, err
 }
 
+// hasRun reports whether a list begins with the start of a producer, and also has its end. Such a producer has run
+// before the request was sent, so a refusal would only hide its publish.
+func hasRun(list []admin.Step) bool {
+	start := &list[0]
+	if start.Kind != admin.StepProducer || start.Phase != admin.StepStarted {
+		return false
+	}
+
+	return slices.ContainsFunc(list[1:], func(st admin.Step) bool {
+		return st.ID == start.ID && nameOf(&st) == nameOf(start) && st.Phase != admin.StepStarted
+	})
+}
+
 // take records one step of a request, and waits for the commit of a start. It returns the commit that an end needs.
-func (t *Tracker) take(ctx context.Context, st *admin.Step, a *admin.StepsAnswer) (*commit, error) {
+func (t *Tracker) take(ctx context.Context, st *admin.Step, isAwaited bool, a *admin.StepsAnswer) (*commit, error) {
 	for {
-		c, err := t.record(st, true, a)
+		c, err := t.record(st, isAwaited, a)
 		if c == nil || st.Phase != admin.StepStarted {
 			return c, err
 		}
@@ -111,7 +125,7 @@ func (t *Tracker) record(st *admin.Step, isAwaited bool, a *admin.StepsAnswer) (
 	case isEndOfParcel(st):
 		return nil, t.endParcel(st)
 	}
-	return t.endWorkflow(st)
+	return t.endWorkflow(st, isAwaited)
 }
 
 // nextNumber returns a number for a message or a step. The caller holds t.mu.

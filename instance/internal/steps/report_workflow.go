@@ -113,7 +113,7 @@ func (t *Tracker) beginOf(st *admin.Step) (ledger.Call, error) {
 }
 
 // endWorkflow ends an attempt, which it begins first if the program has reported only the end.
-func (t *Tracker) endWorkflow(st *admin.Step) (*commit, error) {
+func (t *Tracker) endWorkflow(st *admin.Step, isAwaited bool) (*commit, error) {
 	end := workflowEnd{nameOf(st), st.Phase}
 	if t.uncommitted[st.ID] == end {
 		return t.commitAll(st)
@@ -144,6 +144,12 @@ func (t *Tracker) endWorkflow(st *admin.Step) (*commit, error) {
 	answer, err := t.session.Apply(&call)
 	if err != nil || (!answer.NeedsCommit() && !st.Commit) {
 		return nil, err
+	}
+
+	// UPGRADE(0.13.0): A Go program of that release drops further reports while too many have no answer.
+	if !isAwaited && !st.Commit {
+		t.cfg.Ledger.ForgoCommit(&answer)
+		return nil, nil
 	}
 
 	t.uncommitted[st.ID] = end
