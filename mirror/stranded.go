@@ -39,10 +39,21 @@ func (list *strandedList) add(id string) {
 	list.ids[id] = true
 }
 
-func (list *strandedList) isEmpty() bool {
+// remove forgets an id, and returns how many others are noted.
+func (list *strandedList) remove(id string) (others int) {
 	list.mu.Lock()
 	defer list.mu.Unlock()
-	return len(list.ids) == 0
+	delete(list.ids, id)
+	return len(list.ids)
+}
+
+func (list *strandedList) sorted() []string {
+	list.mu.Lock()
+	ids := slices.Collect(maps.Keys(list.ids))
+	list.mu.Unlock()
+
+	slices.Sort(ids)
+	return ids
 }
 
 // isStranded is like [ledger.Record.IsStranded].
@@ -58,17 +69,31 @@ func isStrandedValue(value []byte) bool {
 }
 
 // Dropped returns the ids of the stranded messages, sorted. It searches the cache once in each term, and otherwise
-// reads only the messages that it has noted.
+// reads only the first maxStranded messages that it has noted. A later one may have expired or been removed.
 func (s deliveryStore) Dropped() []string {
 	m := s.mirror
 	m.searchStranded()
-	if m.stranded.isEmpty() { // The status need not wait for the ledger then.
+	ids := m.stranded.sorted()
+	if len(ids) == 0 { // The status need not wait for the ledger then.
 		return nil
 	}
 
-	m.mu.Lock()
+	m.mu.Lock() // No message may become stranded between its check and its removal.
 	defer m.mu.Unlock()
-	return m.listStranded()
+
+	confirmed := 0
+	return slices.DeleteFunc(ids, func(id string) bool {
+		if confirmed == maxStranded {
+			return false
+		}
+		if value, _ := m.named.PeekMessage(id); isStrandedValue(value) {
+			confirmed++
+			return false
+		}
+
+		m.stranded.remove(id)
+		return true
+	})
 }
 
 // searchStranded notes the messages that were stranded before this term, unless it has done so already.
@@ -99,26 +124,6 @@ func (m *Mirror) searchStranded() {
 		defer list.mu.Unlock()
 		list.searchedTerm = term
 	}
-}
-
-// listStranded returns the noted ids that are still stranded, and forgets the others. The caller holds m.mu, so that no
-// message becomes stranded meanwhile.
-func (m *Mirror) listStranded() []string {
-	list := &m.stranded
-	list.mu.Lock()
-	ids := slices.Sorted(maps.Keys(list.ids))
-	list.mu.Unlock()
-
-	return slices.DeleteFunc(ids, func(id string) bool {
-		if value, _ := m.named.PeekMessage(id); isStrandedValue(value) {
-			return false
-		}
-
-		list.mu.Lock()
-		defer list.mu.Unlock()
-		delete(list.ids, id)
-		return true
-	})
 }
 
 // summarizeLeaving is the [archive.Summarizer] of the cache, which calls it for the entries that it is about to evict,
@@ -153,7 +158,10 @@ func (m *Mirror) restoreStranded() {
 	restored := map[string]bool{}
 	for id, value := range m.stranded.takeLeaving {
 		isGone := !m.named.HasMessage(id) && !m.ledger.Holds(id)
-		if !isGone || restored[id] || !m.hasFewerStranded(id, room) {
+		if !isGone {
+			continue
+		}
+		if others := m.stranded.remove(id); others >= room || restored[id] {
 			continue
 		}
 
@@ -162,18 +170,6 @@ func (m *Mirror) restoreStranded() {
 			m.stranded.add(id)
 		}
 	}
-}
-
-// hasFewerStranded reports whether the cache has fewer stranded messages than limit, apart from one that has left it.
-// The caller holds m.mu.
-func (m *Mirror) hasFewerStranded(left string, limit int) bool {
-	list := &m.stranded
-	list.mu.Lock()
-	delete(list.ids, left)
-	noted := len(list.ids)
-	list.mu.Unlock()
-
-	return noted < limit || len(m.listStranded()) < limit
 }
 
 // takeLeaving yields and removes the entries of list.leaving until there are none, also those that are added meanwhile.

@@ -72,3 +72,25 @@ func TestStrandedMessagesOutlastEvictionWithinTheirShare(t *testing.T) {
 		t.Errorf("the message is restored as %+v", m)
 	}
 }
+
+// The instance asks for the list all the time, and no message is recorded while entries are read for it.
+func TestListOfManyStrandedMessagesReadsOnlySomeOfThem(t *testing.T) {
+	a, _ := pair(t)
+	allocations := func(from, to int) float64 {
+		for i := from; i < to; i++ {
+			a.strand(t, fmt.Sprint(i))
+		}
+		a.settled(t)
+		return testing.AllocsPerRun(3, func() { a.Deliveries().Dropped() })
+	}
+
+	few := allocations(0, maxStranded)
+	if many := allocations(maxStranded, 3*maxStranded); many > 2*few {
+		t.Errorf("three times as many messages take %v allocations in place of %v", many, few)
+	}
+
+	a.report(t, "999", beginAgain, endCompleted) // This id is sorted last.
+	if got := len(a.Deliveries().Dropped()); got != 3*maxStranded-1 {
+		t.Errorf("%d messages are listed after one of %d has completed", got, 3*maxStranded)
+	}
+}
