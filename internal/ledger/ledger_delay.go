@@ -1,0 +1,60 @@
+package ledger
+
+import (
+	"slices"
+	"time"
+)
+
+// saveDelay is how long a change that nobody waits for may stay in memory, so that it shares a write with the next.
+const saveDelay = 2 * time.Millisecond
+
+// delayedSave is a change of a record that has to be saved by the time due.
+type delayedSave struct {
+	reservation *reservation
+	due         time.Time
+}
+
+// saveSoon saves a record within saveDelay, unless another call has saved it by then.
+func (l *Ledger) saveSoon(r *reservation) {
+	if r.unsaved {
+		return
+	}
+
+	r.unsaved = true
+	l.unsaved = append(l.unsaved, delayedSave{r, time.Now().Add(saveDelay)})
+	if l.saveTimer == nil {
+		l.saveTimer = time.AfterFunc(saveDelay, l.saveDue)
+	} else if len(l.unsaved) == 1 {
+		l.saveTimer.Reset(saveDelay)
+	}
+}
+
+// saveDue writes the changes that have waited for half of saveDelay. The others go on waiting, because their next call
+// is likely to save them anyway. saveDue locks the store.
+func (l *Ledger) saveDue() {
+	l.store.Lock()
+	defer l.store.Unlock()
+
+	limit := time.Now().Add(saveDelay / 2)
+	n := slices.IndexFunc(l.unsaved, func(d delayedSave) bool { return d.reservation.unsaved && d.due.After(limit) })
+	if n < 0 {
+		l.saveAll()
+		return
+	}
+
+	l.saveOldest(n)
+	l.saveTimer.Reset(time.Until(l.unsaved[0].due))
+}
+
+// saveAll writes all changes that saveSoon has delayed. The caller holds the store's lock.
+func (l *Ledger) saveAll() { l.saveOldest(len(l.unsaved)) }
+
+// saveOldest writes the first n changes that saveSoon has delayed. The caller holds the store's lock.
+func (l *Ledger) saveOldest(n int) {
+	for _, d := range l.unsaved[:n] {
+		if r := d.reservation; r.unsaved && l.reservations[r.Key] == r {
+			_ = l.save(r) // the next call that needs the write gets the error too
+		}
+	}
+	l.unsaved = slices.Delete(l.unsaved, 0, n)
+}
