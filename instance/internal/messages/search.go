@@ -43,19 +43,25 @@ func (a *API) newDeepSearch(text string) *deepSearch {
 func (s *deepSearch) isIn(text string) bool { return strings.Contains(strings.ToLower(text), s.text) }
 
 // finds reports whether the search text is an idempotency key of the message, or a part of one of its errors. It never
-// searches results.
-func (s *deepSearch) finds(m *mirror.Message) bool {
+// searches results. lacksErrors says that the text was not found, but that the message's history was dropped.
+func (s *deepSearch) finds(m *mirror.Message) (isFound, lacksErrors bool) {
 	switch {
 	case m.Flow():
-		return strings.EqualFold(m.ID, s.run) || runs.PeekJournal(m, s.blocks).HasError(s.isIn)
+		return strings.EqualFold(m.ID, s.run) || runs.PeekJournal(m, s.blocks).HasError(s.isIn), false
 	case !m.Delivered():
-		return false
+		return false, false
 	case strings.HasPrefix(strings.ToLower(m.ID), s.request):
-		return true
+		return true, false
 	}
 
 	r := m.Record()
-	return s.findsEffect(&r) || (r.EncodedStory != nil && s.findsAttempt(&r))
+	if isFound = s.findsEffect(&r); isFound || r.EncodedStory == nil {
+		return isFound, false
+	}
+
+	story := r.Story()
+	isFound = s.findsAttempt(story.Attempts)
+	return isFound, !isFound && story.Dropped
 }
 
 // findsEffect reports whether the search text is the idempotency key of one of the effects, or a part of its permanent
@@ -75,9 +81,9 @@ func (s *deepSearch) isKeyOfEffect(r *ledger.Record) bool {
 
 // findsAttempt reports whether the search text is in the error of an attempt, or in the name or error of a step that
 // has failed.
-func (s *deepSearch) findsAttempt(r *ledger.Record) bool {
+func (s *deepSearch) findsAttempt(attempts []ledger.Attempt) bool {
 	hasFailed := func(act ledger.Act) bool { return act.Error != "" && (s.isIn(act.Error) || s.isIn(act.Name)) }
-	return slices.ContainsFunc(r.Story().Attempts, func(a ledger.Attempt) bool {
+	return slices.ContainsFunc(attempts, func(a ledger.Attempt) bool {
 		return s.isIn(a.Error) || slices.ContainsFunc(a.Acts, hasFailed)
 	})
 }
