@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bufio"
 	"context"
 	"io"
 	"net/http"
@@ -63,17 +64,23 @@ func (a *api) exportAll(w http.ResponseWriter, r *http.Request) (any, error) {
 	return nil, streamEntries(w, r, c.ExportAll)
 }
 
+// exportBuffer is how many bytes of an export are collected for one write. Package http would send 4 kB at a time.
+const exportBuffer = 64 << 10
+
 // streamEntries sends the entries that export visits. If it stops early, it aborts the chunked response, so that the
 // client cannot mistake a partial export for a complete one.
 func streamEntries(w http.ResponseWriter, r *http.Request, export func(func(string, *cache.Entry) bool) error) error {
 	out := newJSONStream(w, r)
+	buffer := bufio.NewWriterSize(out.body, exportBuffer)
+	out.body = buffer
+
 	gone := false
 	err := export(func(name string, e *cache.Entry) bool {
 		gone = r.Context().Err() != nil || !out.write("entry", NewCacheLine(name, e))
 		return !gone
 	})
 
-	if gone {
+	if gone || buffer.Flush() != nil {
 		_ = out.rc.SetWriteDeadline(time.Now()) // makes net/http omit the last chunk
 	}
 	return err

@@ -3,6 +3,7 @@ package admin
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"time"
@@ -11,13 +12,27 @@ import (
 // jsonStream streams JSON objects to an HTTP client. It uses server-sent events if the client accepts them,
 // and otherwise one object per line.
 type jsonStream struct {
-	w   http.ResponseWriter
-	rc  *http.ResponseController
-	sse bool
+	body io.Writer
+	rc   *http.ResponseController
+	sse  bool
+}
+
+// timedWriter sets a deadline before each write, because a client that reads nothing for writeTimeout counts as gone.
+type timedWriter struct {
+	w  io.Writer
+	rc *http.ResponseController
+}
+
+func (t timedWriter) Write(b []byte) (int, error) {
+	_ = t.rc.SetWriteDeadline(time.Now().Add(writeTimeout))
+	return t.w.Write(b)
 }
 
 func newJSONStream(w http.ResponseWriter, r *http.Request) *jsonStream {
-	l := &jsonStream{w: w, rc: http.NewResponseController(w), sse: strings.Contains(r.Header.Get("Accept"), "text/event-stream")}
+	rc := http.NewResponseController(w)
+	l := &jsonStream{body: timedWriter{w, rc}, rc: rc}
+	l.sse = strings.Contains(r.Header.Get("Accept"), "text/event-stream")
+
 	h := w.Header()
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Content-Type-Options", "nosniff")
@@ -30,16 +45,14 @@ func newJSONStream(w http.ResponseWriter, r *http.Request) *jsonStream {
 
 // write sends v as JSON, and reports whether that succeeded. With server-sent events, kind is the event type.
 func (l *jsonStream) write(kind string, v any) bool {
-	// Set a deadline, because a client that reads nothing for writeTimeout counts as gone.
-	_ = l.rc.SetWriteDeadline(time.Now().Add(writeTimeout))
 	b, err := json.Marshal(v)
 	if err != nil {
 		return false
 	}
 	if l.sse {
-		_, err = fmt.Fprintf(l.w, "event: %s\ndata: %s\n\n", kind, b)
+		_, err = fmt.Fprintf(l.body, "event: %s\ndata: %s\n\n", kind, b)
 	} else {
-		_, err = l.w.Write(append(b, '\n'))
+		_, err = l.body.Write(append(b, '\n'))
 	}
 	return err == nil
 }
