@@ -95,25 +95,33 @@ func (in inbox) each(id string, parts int) error {
 	return turn.Parallel(parts, turn.PartsAtOnce, func(n int) error { return in.write(begin, fmt.Sprint(id, "/", n)) })
 }
 
-// consume recognises a file by its name and its content, as Consume does. It does not sync the folders.
+// consume gives the guarantees of Consume. It claims a file before it reads it, so that a new upload cannot replace it,
+// and recognises the file by its name and its content. Each move survives a power cut.
 func (in inbox) consume(dir string, _ int, read func(io.Reader) error) error {
-	files, err := os.ReadDir(filepath.Join(dir, "in"))
-	if err = cmp.Or(err, os.Mkdir(filepath.Join(dir, "done"), 0o700)); err != nil {
+	path := func(folder, name string) string { return filepath.Join(dir, folder, name) }
+	files, err := os.ReadDir(path("in", ""))
+	err = cmp.Or(err, os.Mkdir(path("work", ""), 0o700), os.Mkdir(path("done", ""), 0o700), syncPath(dir))
+	if err != nil {
 		return err
 	}
 
 	for _, entry := range files {
-		file, err := os.Open(filepath.Join(dir, "in", entry.Name()))
+		name := entry.Name()
+		if err := move(path("in", name), path("work", name)); err != nil {
+			return err
+		}
+		file, err := os.Open(path("work", name))
 		if err != nil {
 			return err
 		}
 
 		hash := sha256.New()
 		err = cmp.Or(
+			file.Sync(),
 			read(io.TeeReader(file, hash)),
 			file.Close(),
-			in.deliver(fmt.Sprintf("%s@%x", entry.Name(), hash.Sum(nil)), 1, turn.Receipt),
-			os.Rename(file.Name(), filepath.Join(dir, "done", entry.Name())),
+			in.deliver(fmt.Sprintf("%s@%x", name, hash.Sum(nil)), 1, turn.Receipt),
+			move(path("work", name), path("done", name)),
 		)
 		if err != nil {
 			return err
@@ -122,15 +130,36 @@ func (in inbox) consume(dir string, _ int, read func(io.Reader) error) error {
 	return nil
 }
 
+// produce commits that its draft is complete before it renames it. Otherwise a successor could not know whether the
+// receiver has already collected the file.
 func (in inbox) produce(id, content string) error {
 	path := filepath.Join(os.TempDir(), id)
 	return cmp.Or(
 		in.write(begin, id),
 		turn.WriteSynced(path+".tmp", []byte(content)),
-		os.Rename(path+".tmp", path),
-		in.write(endEffect, id, 1, path, true),
+		syncPath(os.TempDir()),
+		in.write(endEffect, id, 1, path, false),
+		move(path+".tmp", path),
+		in.write(endEffect, id, 2, path, true),
 		turn.Collect(path, len(content)),
 	)
+}
+
+// move renames a file, and returns when that is on the disk.
+func move(from, to string) error {
+	err := cmp.Or(os.Rename(from, to), syncPath(filepath.Dir(to)))
+	if err != nil || filepath.Dir(from) == filepath.Dir(to) {
+		return err
+	}
+	return syncPath(filepath.Dir(from))
+}
+
+func syncPath(path string) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(file.Sync(), file.Close())
 }
 
 // fill adds messages until there are so many. Without its last statements, they would run during a later turn.
