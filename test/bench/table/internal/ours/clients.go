@@ -1,10 +1,8 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -97,14 +95,4 @@ func (c client) steps(id string, producers int) error {
 }
 
 // get fails unless the answer of a route contains want.
-func (c client) get(want, path string) error {
-	response, err := c.http.Get("http://instance" + path)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-
-	body := &turn.Finder{Want: want}
-	_, err = io.Copy(body, response.Body)
-	return cmp.Or(turn.Want("the status", response.StatusCode, http.StatusOK, err), body.Err())
-}
+func (c client) get(want, path string) error { return turn.Get(c.http, "http://instance"+path, want) }

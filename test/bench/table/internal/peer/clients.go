@@ -1,9 +1,10 @@
 package main
 
 import (
-	"cmp"
-	"context"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,8 +21,14 @@ const (
 		ORDER BY changed DESC LIMIT 100`
 )
 
-// clientWorks has psql in place of curl and our command line, and a query in place of a route of the dashboard.
+// clientWorks has psql in place of curl and our command line, and a query behind an HTTP server in place of a route of
+// the dashboard.
 func (in inbox) clientWorks() map[string]turn.Work {
+	server := httptest.NewServer(http.HandlerFunc(in.answer)) // It ends with the program.
+	route := func(want, name, arg string) error {
+		return turn.Get(server.Client(), server.URL+"/"+name+"?"+url.QueryEscape(arg), want)
+	}
+
 	store := turn.Store{
 		Put: func(key, value string) error { return in.psql("INSERT 0 1", put, key, value) },
 		Get: func(key, want string) error { return in.psql(want, get, key) },
@@ -46,11 +53,11 @@ func (in inbox) clientWorks() map[string]turn.Work {
 			return turn.Command("", "", "pg_dump", "--table=messages", "--file="+backup, in.url)
 		}),
 
-		"dashboard/ls":     turn.Query(func(id string) error { return in.query(id, list) }),
-		"dashboard/search": turn.Query(func(string) error { return in.query(turn.Declined, search, turn.Declined) }),
-		"dashboard/show":   turn.Query(func(id string) error { return in.query(id, show, id) }),
-		"dashboard/counts": turn.Query(func(string) error { return in.query("orders", totals) }),
-		"dashboard/status": turn.Query(func(string) error { return in.query("quorum", status) }),
+		"dashboard/ls":     turn.Query(func(id string) error { return route(id, "ls", "") }),
+		"dashboard/search": turn.Query(func(string) error { return route(turn.Declined, "search", turn.Declined) }),
+		"dashboard/show":   turn.Query(func(id string) error { return route(id, "show", id) }),
+		"dashboard/counts": turn.Query(func(string) error { return route("orders", "counts", "") }),
+		"dashboard/status": turn.Query(func(string) error { return route("quorum", "status", "") }),
 	}
 }
 
@@ -70,12 +77,21 @@ func (in inbox) steps(id string, producers int) error {
 	return err
 }
 
-// query fails unless the rows of a query, as JSON, contain want.
-func (in inbox) query(want, query string, args ...any) error {
-	var rows []byte
-	err := in.db.QueryRow(context.Background(), "SELECT json_agg(q) FROM ("+query+") q", args...).Scan(&rows)
+// routes has the query of each path.
+var routes = map[string]string{"/ls": list, "/search": search, "/show": show, "/counts": totals, "/status": status}
 
-	found := &turn.Finder{Want: want}
-	_, _ = found.Write(rows) // It never fails.
-	return cmp.Or(err, found.Err())
+// answer sends the rows of a route's query as JSON. What follows the question mark is the query's argument.
+func (in inbox) answer(w http.ResponseWriter, r *http.Request) {
+	var args []any
+	if arg, _ := url.QueryUnescape(r.URL.RawQuery); arg != "" { // A missing argument fails the query.
+		args = append(args, arg)
+	}
+
+	var rows []byte
+	query := "SELECT json_agg(q) FROM (" + routes[r.URL.Path] + ") q"
+	if err := in.db.QueryRow(r.Context(), query, args...).Scan(&rows); err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	_, _ = w.Write(rows) // The client checks the answer.
 }
