@@ -32,7 +32,7 @@ func (t *tree) move(from, to place, permit func() error) error {
 		return err
 	}
 
-	target, err := t.prepare(to)
+	target, err := t.prepare(from, to)
 	if err != nil {
 		return err
 	}
@@ -53,9 +53,14 @@ func (t *tree) move(from, to place, permit func() error) error {
 	return nil
 }
 
-// prepare creates the folders of a place, and returns a path there that no file has. It never creates Options.Dir.
-func (t *tree) prepare(p place) (string, error) {
-	for _, dir := range []string{t.path(p.folder), t.path(p.folder, p.hash)} {
+// prepare creates the folders of the place p, and returns a path there that no file has. It never creates Options.Dir.
+func (t *tree) prepare(from, p place) (string, error) {
+	dirs := []string{t.path(p.folder), t.path(p.folder, p.hash)}
+	if from.folder == p.folder { // That folder was on the disk before the file was moved into it.
+		dirs = dirs[1:]
+	}
+
+	for _, dir := range dirs {
 		if err := t.disk.mkdir(dir); err != nil && !errors.Is(err, fs.ErrExist) {
 			return "", err
 		}

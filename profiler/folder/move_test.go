@@ -20,7 +20,7 @@ var stepsOfAFile = []string{
 	"sync in/a", "mkdir work", "sync .", "mkdir work/new", "sync work",
 	"rename work/new/a", "sync work/new", "sync in",
 
-	"sync work/new/a", "mkdir work", "sync .", "mkdir work/HASH", "sync work",
+	"sync work/new/a", "mkdir work/HASH", "sync work",
 	"rename work/HASH/a", "sync work/HASH", "sync work/new",
 
 	"handle", "commit",

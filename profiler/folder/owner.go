@@ -78,8 +78,7 @@ func (t *tree) recordedPatterns() (patterns []string, _ error) {
 	return patterns, unlessMissing(err)
 }
 
-// recordPatterns adds the present patterns to the recorded ones, if there are several. The next move of a file syncs
-// the records.
+// recordPatterns adds the present patterns to the recorded ones, if there are several.
 func (t *tree) recordPatterns(present, recorded []string) (firstErr error) {
 	if len(present) < 2 {
 		return nil
@@ -89,6 +88,9 @@ func (t *tree) recordPatterns(present, recorded []string) (firstErr error) {
 	for _, pattern := range present {
 		if !slices.Contains(recorded, pattern) {
 			err := os.WriteFile(t.path(recordPrefix+wildcardEscaper.Replace(pattern)), nil, 0o666)
+			if err == nil {
+				err = t.disk.sync(t.dir)
+			}
 			firstErr = cmp.Or(firstErr, unlessMissing(err)) // The scanner reports a missing folder.
 		}
 	}
