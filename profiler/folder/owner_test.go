@@ -190,3 +190,13 @@ func TestReplacedOnlyPatternFinishesItsFiles(t *testing.T) {
 		r.wantPosts("a.txt", "b.txt")
 	})
 }
+
+func TestRecordOfAPatternIsSynced(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.postDiskCalls()
+		folder := &tree{dir: r.options.Dir, disk: r.disk, health: new(health)}
+
+		r.must(folder.recordPatterns([]string{"refund*", "sale*"}, []string{"refund*"}))
+		r.wantPosts("sync .")
+	})
+}
