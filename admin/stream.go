@@ -45,15 +45,15 @@ func newJSONStream(w http.ResponseWriter, r *http.Request) *jsonStream {
 
 // write sends v as JSON, and reports whether that succeeded. With server-sent events, kind is the event type.
 func (l *jsonStream) write(kind string, v any) bool {
+	if !l.sse {
+		return json.NewEncoder(l.body).Encode(v) == nil
+	}
+
 	b, err := json.Marshal(v)
 	if err != nil {
 		return false
 	}
-	if l.sse {
-		_, err = fmt.Fprintf(l.body, "event: %s\ndata: %s\n\n", kind, b)
-	} else {
-		_, err = l.body.Write(append(b, '\n'))
-	}
+	_, err = fmt.Fprintf(l.body, "event: %s\ndata: %s\n\n", kind, b)
 	return err == nil
 }
 
