@@ -22,10 +22,9 @@ func (l *Ledger) saveSoon(r *reservation) {
 
 	r.unsaved = true
 	l.unsaved = append(l.unsaved, delayedSave{r, time.Now().Add(saveDelay)})
-	if l.saveTimer == nil {
-		l.saveTimer = time.AfterFunc(saveDelay, l.saveDue)
-	} else if len(l.unsaved) == 1 {
-		l.saveTimer.Reset(saveDelay)
+	if !l.isSaveTimed {
+		l.isSaveTimed = true
+		time.AfterFunc(saveDelay, l.saveDue)
 	}
 }
 
@@ -39,11 +38,12 @@ func (l *Ledger) saveDue() {
 	n := slices.IndexFunc(l.unsaved, func(d delayedSave) bool { return d.reservation.unsaved && d.due.After(limit) })
 	if n < 0 {
 		l.saveAll()
+		l.isSaveTimed = false
 		return
 	}
 
 	l.saveOldest(n)
-	l.saveTimer.Reset(time.Until(l.unsaved[0].due))
+	time.AfterFunc(time.Until(l.unsaved[0].due), l.saveDue)
 }
 
 // saveAll writes all changes that saveSoon has delayed. The caller holds the store's lock.
