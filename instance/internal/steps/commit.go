@@ -19,6 +19,8 @@ type commit struct {
 	refusal error
 	// settle is called under Tracker.mu when the wait is over. It may be nil.
 	settle func(isCommitted bool) error
+	// err is the answer to the report, once the wait is over.
+	err error
 }
 
 // commitOf returns the commit for a call that the ledger has applied. The caller holds t.mu.
@@ -104,9 +106,10 @@ func (t *Tracker) await(ctx context.Context, all ...*commit) (first error) {
 	defer t.mu.Unlock()
 	for i, c := range all {
 		if c.settle != nil {
-			first = cmp.Or(first, c.settle(errs[i] == nil))
+			c.err = c.settle(errs[i] == nil)
 		}
-		first = cmp.Or(first, t.explain(c.report, errs[i]), c.refusal)
+		c.err = cmp.Or(c.err, t.explain(c.report, errs[i]), c.refusal)
+		first = cmp.Or(first, c.err)
 	}
 	return first
 }

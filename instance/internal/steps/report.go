@@ -3,7 +3,6 @@ package steps
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -16,71 +15,21 @@ const payloadDropped = "the payload is not stored: set failover.profiler.payload
 
 // Report records the steps in list, in this order; see [admin.Steps].
 func (t *Tracker) Report(ctx context.Context, list []admin.Step) (a admin.StepsAnswer, err error) {
-	// The ends of all workflows share one wait, after the last step.
-	var ends []*commit
-	firstEnd := 0
-	for a.Taken < len(list) && err == nil {
-		var end *commit
-		end, err = t.take(ctx, &list[a.Taken], !hasRun(list[a.Taken:]), &a)
-		if end != nil && len(ends) == 0 {
-			firstEnd = a.Taken
-		}
-		if end != nil {
-			ends = append(ends, end)
-		}
-		if err == nil {
-			a.Taken++
-		}
-	}
-
-	// An end counts as taken only once it is committed, because the program then acknowledges its message.
-	recorded := list[:a.Taken]
-	if failure := t.awaitEnds(ctx, ends); failure != nil {
-		a.Taken = firstEnd
-		err = failure
-	}
-
+	b := batch{tracker: t, list: list, answer: &a}
+	err = b.take(ctx)
 	if err == nil {
 		err = t.confirmMastership(&a)
 	}
 
 	// The program repeats a request that has failed. The workflows that it has begun are then no duplicates.
 	if err != nil || ctx.Err() != nil {
-		for i := range recorded {
-			if beginsWorkflow(&recorded[i]) {
-				t.AllowRepeat(recorded[i].ID)
+		for i := range b.recorded {
+			if beginsWorkflow(&list[i]) {
+				t.AllowRepeat(list[i].ID)
 			}
 		}
 	}
 	return a, err
-}
-
-// hasRun reports whether a list begins with the start of a producer, and also has its end. Such a producer has run
-// before the request was sent, so a refusal would only hide its publish.
-func hasRun(list []admin.Step) bool {
-	start := &list[0]
-	if start.Kind != admin.StepProducer || start.Phase != admin.StepStarted {
-		return false
-	}
-
-	return slices.ContainsFunc(list[1:], func(st admin.Step) bool {
-		return st.ID == start.ID && nameOf(&st) == nameOf(start) && st.Phase != admin.StepStarted
-	})
-}
-
-// take records one step of a request, and waits for the commit of a start. It returns the commit that an end needs.
-func (t *Tracker) take(ctx context.Context, st *admin.Step, isAwaited bool, a *admin.StepsAnswer) (*commit, error) {
-	for {
-		c, err := t.record(st, isAwaited, a)
-		if c == nil || st.Phase != admin.StepStarted {
-			return c, err
-		}
-
-		err = t.await(ctx, c)
-		if !mayWaitLonger(ctx, err) {
-			return nil, err
-		}
-	}
 }
 
 // confirmMastership fails if mastership has ended while a request was recorded. It also limits the request's permission

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -104,21 +103,5 @@ func TestWithoutThePluginFailoverReportsReachOnlyThePlugins(t *testing.T) {
 
 		r.wantEnds("m1 PRODUCER p completed 1ns", "m1 WORKFLOW w completed 1ns")
 		r.wantRecord("m1", "new 0:")
-	})
-}
-
-func TestProducerThatEndsInTheSameRequestNeedsNoPermission(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t)
-		r.commitErr = cache.ErrNoReplica
-		r.must("m1 workflow w started", "m1 producer p started", "m1 producer p completed")
-		r.wantRecord("m1", "active 1: p=completed")
-
-		// The end of another producer, or of another message's, does not show that this one has run.
-		for _, end := range []string{"m1 producer other completed", "m2 producer q completed"} {
-			if a, err := r.report("m1 producer q started", end); err == nil {
-				t.Errorf("a start before %q gives %+v, want an error", end, a)
-			}
-		}
 	})
 }
