@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"net/netip"
 	"runtime"
 	"strings"
@@ -328,3 +329,24 @@ func must(t *testing.T, err error) {
 }
 
 func succeed(context.Context) error { return nil }
+
+func TestEventsWithoutRecordsAreLoggedOnce(t *testing.T) {
+	s := start(t, "a", nil)
+	forwardedTo, err := New(Config{Cache: s.cache})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var logged strings.Builder
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&logged)
+	for _, step := range []struct {
+		mirror *Mirror
+		want   int
+	}{{s.Mirror, 0}, {forwardedTo, 1}, {forwardedTo, 1}} {
+		step.mirror.Observe(nil)
+		if got := strings.Count(logged.String(), "no message is recorded"); got != step.want {
+			t.Errorf("the log has %d errors, want %d", got, step.want)
+		}
+	}
+}

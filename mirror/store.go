@@ -4,7 +4,10 @@ import "github.com/interlok-ha/interlok-ha/internal/delivery"
 
 // Deliveries returns the store through which package profiler and the instance reach the messages.
 // Programs have no use for it.
-func (m *Mirror) Deliveries() delivery.Store { return deliveryStore{m} }
+func (m *Mirror) Deliveries() delivery.Store {
+	m.isWired.Store(true)
+	return deliveryStore{m}
+}
 
 // deliveryStore implements [delivery.Store] for the profiler.
 type deliveryStore struct{ mirror *Mirror }
