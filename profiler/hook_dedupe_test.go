@@ -2,39 +2,23 @@ package profiler_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
 func TestRulesOfDedupeForAParcel(t *testing.T) {
-	// sending returns a function under Dedupe that calls each fn as a producer, and returns the error of the last one.
-	sending := func(r *rig, fns ...func(context.Context) error) func(context.Context, note) error {
-		return profiler.Dedupe(r.ledger, func(ctx context.Context, n note) (err error) {
-			for _, fn := range fns {
-				err = r.p.Producer("ship").Do(ctx, n.id, fn)
-			}
-			return err
-		})
-	}
-
-	showRule(t, "it is skipped once all its producers have returned", func(r *rig) {
+	showRule(t, "it passes every producer until one with Fence has sent it", func(r *rig) {
 		ctx, _ := r.orders.Begin(r.Context(), "o-1")
-		r.equal(sending(r, succeed, forbidden)(ctx, note{id: "p-1"}), errRan)
-		r.equal(r.ledger.Seen("p-1"), false)
+		label := r.p.Producer("label")
+		ship := r.p.Producer("ship", profiler.Fence())
 
-		r.equal(sending(r, succeed, succeed)(ctx, note{id: "p-1"}), nil)
-		r.equal(sending(r, r.never)(ctx, note{id: "p-1"}), nil)
-	})
-
-	showRule(t, "it is not done unless a producer has sent that very id", func(r *rig) {
-		ctx, _ := r.orders.Begin(r.Context(), "o-1")
-		ignoringFailure := profiler.Dedupe(r.ledger, func(ctx context.Context, n note) error {
-			_ = r.p.Producer("ship").Do(ctx, n.id, forbidden)
-			return r.p.Producer("ship").Do(ctx, "p-2", succeed)
-		})
-
-		r.equal(ignoringFailure(ctx, note{id: "p-1"}), nil)
-		r.equal(r.ledger.Seen("p-1") || r.ledger.Seen("p-2"), false)
+		var sent []string
+		for _, s := range []*profiler.Step{label, r.p.Producer("notify"), ship, label, ship} {
+			send := profiler.Wrap(s, func(context.Context, note) error { sent = append(sent, s.Name()); return nil })
+			r.equal(profiler.Dedupe(r.ledger, send)(ctx, note{id: "p-1"}), nil)
+		}
+		r.equal(strings.Join(sent, " "), "label notify ship")
 	})
 }

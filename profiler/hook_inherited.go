@@ -30,7 +30,7 @@ type Unfinished struct {
 	Unsure bool
 	// Parcels lists the ids under which producers of the message have published, where those differ
 	// from ID, such as the parcels of an order. It has the last 256. The workflow may have been about to send more, so
-	// a message with parcels is Unsure even if it is published. [Dedupe] skips the parcels that are done.
+	// a message with parcels is Unsure even if it is published. [Dedupe] skips those that were sent with [Fence].
 	Parcels []string
 }
 

@@ -32,6 +32,8 @@ type record struct {
 	// err is why the ledger has not recorded the start. The workflow runs all the same, but its producers do not.
 	err error
 
+	// open is done when the ledger has answered the end of the workflow.
+	open sync.WaitGroup
 	// starting counts the producers that wait for their commit. The end of the workflow must not overtake them.
 	starting sync.WaitGroup
 	// hasProducer says that a producer was called. Even a refused one may have published, if it has used Step.Begin.
@@ -226,9 +228,10 @@ type entry struct {
 	delivered *attempt
 	record    *record
 
-	run    string        // its ledger.Call.Run; empty for a workflow that is not also a producer
-	parcel string        // the parcel whose record ends with this fenced step, or ""
-	sender *parcelSender // nil unless Dedupe waits for the success of this producer
+	run    string // its ledger.Call.Run; empty for a workflow that is not also a producer
+	parcel string // the parcel whose record ends with this fenced step, or ""
+	// prolongs is nil unless the step is an inner workflow that keeps this message in flight.
+	prolongs *message
 	// isProducer says that the step has begun with ledger.OpPublish, and endsMessage that it has begun its message.
 	isProducer, endsMessage bool
 	// release is nil unless the step is fenced. It is called after the ledger has received the step's outcome.
@@ -256,15 +259,17 @@ func (e *entry) end(failure string, took time.Duration) error {
 	} else if e.run != "" {
 		e.record.post(c)
 	}
-	if e.sender != nil && failure == "" {
-		e.sender.call.sent.Store(e.sender)
-	}
 	if e.release != nil {
 		e.release(failure != "")
 	}
 
+	if e.prolongs != nil {
+		return e.prolongs.endInner(failure)
+	}
 	if !e.endsMessage {
 		return nil
 	}
+
+	defer e.record.open.Done()
 	return e.record.end(ledger.Call{Op: ledger.OpEnd, Mode: c.Mode, Error: c.Error, Took: took})
 }

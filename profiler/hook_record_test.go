@@ -67,6 +67,17 @@ func TestRulesOfAProducer(t *testing.T) {
 		})
 	}
 
+	showRule(t, "it is listed as repeated if its message is delivered again after an uncommitted end", func(r *rig) {
+		r.wantError(r.orders.Do(r.Context(), "o-1", r.producing(func(context.Context) error {
+			r.cluster.BeforeCommit = func() error { return errNoQuorum }
+			return nil
+		})), errNoQuorum)
+
+		r.cluster.BeforeCommit = nil
+		r.equal(r.orders.Do(r.Context(), "o-1", r.producing(succeed)), nil)
+		r.equal(strings.Join(new(r.record()).AllRepeated(), " "), "ship")
+	})
+
 	showRule(t, "it does not run unless its start is committed", func(r *rig) {
 		r.cluster.BeforeCommit = func() error { return errNoQuorum }
 		ctx, _ := r.orders.Begin(r.Context(), "o-1")

@@ -113,8 +113,6 @@ func (s *Step) requestPermission(ctx context.Context, e *entry, m *message, id s
 			r.post(ledger.Call{Op: ledger.OpPublishEnd, Mode: ledger.Withdrawn, Run: run, Parcel: e.parcel})
 			return ctx, context.Cause(ctx)
 		}
-	} else if parcel != "" {
-		e.sender = s.senderFor(ctx, r, parcel)
 	}
 
 	e.run = run

@@ -43,10 +43,14 @@ func (p *Profiler) warnOfOnce(s *Step) {
 // enterWorkflow begins a message. A workflow that runs within another one of the same message is a step of that one.
 func (s *Step) enterWorkflow(ctx context.Context, id string, payload []byte) (context.Context, Span, error) {
 	if around := s.enclosingScope(ctx, id); around != nil {
-		if around.message.isRunning() {
-			return s.enterStep(ctx, id)
+		if inner, sp, isInner, err := s.enterInner(ctx, around.message, id); isInner {
+			return inner, sp, err
 		}
+
 		id = around.message.id
+		if r := around.message.record; r != nil {
+			r.open.Wait() // Until then, the ledger would refuse the id as being processed.
+		}
 	}
 	return s.enterMessage(ctx, s.profiler.idOrNew(id), payload)
 }
@@ -67,6 +71,7 @@ func (s *Step) enterMessage(ctx context.Context, id string, payload []byte) (con
 		if m.record, err = s.beginRecord(ctx, id, m.payload()); err != nil {
 			return ctx, Span{}, err
 		}
+		m.record.open.Add(1)
 	}
 
 	inner, sp, err := s.open(ctx, m)

@@ -270,6 +270,10 @@ func (sp Span) finish(phase Phase, text string, seen evidence) error {
 		}
 	}
 
+	if m := r.message; m != nil && m.innerWorkflows > 0 && r.entry.endsMessage {
+		return r.postponeEnd(phase, text)
+	}
+
 	n := 0
 	if m := r.message; m != nil && m.ended {
 		sh.late++

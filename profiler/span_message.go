@@ -29,6 +29,9 @@ type message struct {
 	mute         bool             // whether the plugins have missed its start; then they receive none of its steps
 	ended        bool             // whether its workflow has ended
 	stepFailures map[*Step]uint16 // how often each step failed with this message; nil: no step has failed
+
+	innerWorkflows int           // counts the running inner workflows that keep the message in flight
+	postponed      *postponedEnd // nil unless its workflow has returned before those
 }
 
 // payload returns the bytes of the message, or nil if they are not kept.

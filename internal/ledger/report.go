@@ -288,8 +288,6 @@ func (s *Session) applyInReport(r *reservation, c *Call) (Answer, error) {
 		r.beginRun(run{Step: Step{Name: Cut(c.Step, MaxReported), Kind: string(c.Mode), run: c.Run}})
 	case OpStepEnd, OpPublishEnd:
 		l.endRuns(r, c)
-	case OpParcel:
-		return Answer{}, l.completeParcel(r.Key, c)
 	case OpEnd:
 		return l.endReport(r, c)
 	default:

@@ -19,7 +19,6 @@ const (
 const (
 	OpPublish    Op = "publish"     // commits the start of a producer
 	OpPublishEnd Op = "publish-end" // stores its outcome
-	OpParcel     Op = "parcel"      // records a parcel as done, after its producer has begun with Listed
 	OpCommit     Op = "commit"      // waits until all that is recorded is committed
 	OpSeen       Op = "seen"        // answers AnswerCompleted if a message or a parcel is done
 )

@@ -78,17 +78,6 @@ func (l *Ledger) beginParcel(of string, call *run) (before *Record) {
 	return &last
 }
 
-// completeParcel carries out OpParcel for the message "of".
-func (l *Ledger) completeParcel(of string, c *Call) error {
-	if !isValidName(c.Step) || !isValidName(c.Parcel) {
-		return errBadReport
-	}
-
-	l.beginParcel(of, &run{Step: Step{Name: c.Step}, parcel: c.Parcel})
-	l.endParcel(of, c.Parcel, "")
-	return nil
-}
-
 // withdrawParcel restores the record of a parcel whose producer has not run. A parcel that had none fails.
 func (l *Ledger) withdrawParcel(of string, call *run) {
 	if call.parcelBefore == nil {

@@ -76,7 +76,7 @@ func applyBeside(t *testing.T, others int, c ledger.Call) (reads, searches int) 
 	}
 	switch c.Op {
 	case ledger.OpBegin:
-	case ledger.OpPublish, ledger.OpPublishEnd, ledger.OpParcel:
+	case ledger.OpPublish, ledger.OpPublishEnd:
 		must(program.Call(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Again, Workflow: "orders", Message: "reported"}))
 		c.Step = "ship"
 		c.Parcel = "p-1"

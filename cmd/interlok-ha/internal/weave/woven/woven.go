@@ -76,14 +76,19 @@ func (s *Step) Begin(ctx context.Context, id func() string) (context.Context, pr
 	}
 
 	step := s.in(p)
-	if s.kind == profiler.Producer {
-		// This declares that the function does not run after a refusal, so that a delivery around it fails as with Do.
+	if mayBeRefused {
+		// This declares the step as woven. A delivery around a refused producer then fails as with Do, and an inner
+		// workflow keeps its message in flight.
 		ctx = context.WithValue(ctx, (*profiler.Step)(nil), step)
 	}
 
 	ctx, span := step.Begin(ctx, readID(id))
 	if mayBeRefused && span == (profiler.Span{}) && ctx.Err() != nil {
-		return ctx, span, context.Cause(ctx)
+		err = context.Cause(ctx)
+		if profiler.Duplicate(ctx) != nil {
+			s.warned.Do(func() { slog.Warn(err.Error()) }) // A go statement drops the error.
+		}
+		return ctx, span, err
 	}
 
 	// Without a context, a producer outside any workflow looks like one that sends a parcel within a workflow.
