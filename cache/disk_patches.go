@@ -2,8 +2,12 @@ package cache
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"math"
+	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
@@ -25,6 +29,9 @@ type patchLoader struct {
 	ahead io.ReaderAt
 	// bytesToCome is the size of the values that the remaining patches stand for, as far as they were measured.
 	bytesToCome int64
+
+	// skipped has the keys whose latest record is a patch without a base, each with the number of that record.
+	skipped map[indexedKey]uint64
 
 	unbuilt map[indexedKey]*unbuiltWrite
 	pieces  oplog.Pieces // reused for the result of each patch
@@ -51,7 +58,7 @@ func (f *loadedFile) skipsLog() bool { return f.patches.bytesToCome > f.log.Limi
 // applyBatch applies the next records of the log, which may be patches.
 func (f *loadedFile) applyBatch(records []byte, count uint64) error {
 	_, hasPatch := patchedSize(records)
-	if !hasPatch && !f.skipsLog() {
+	if !hasPatch && !f.skipsLog() && len(f.patches.skipped) == 0 {
 		if f.keyHistories != nil {
 			f.keyHistories.addRecords(f.replica, records, f.log.Last()+1)
 		}
@@ -85,15 +92,20 @@ func (f *loadedFile) applyNext(rec *oplog.Record) error {
 	n := f.log.Last() + 1
 	if rec.IsPatch() {
 		isBuilt, err := f.applyPatch(rec, n)
-		if err != nil && !f.skipsDamage { // Otherwise the base was in a damaged frame, and only this record is lost.
+		if err != nil && !f.skipsDamage {
 			return err
+		}
+		if err != nil { // The base was in a damaged frame, or was skipped itself.
+			f.patches.skipped[indexedKey{rec.Cache, string(rec.Key)}] = n
 		}
 		if !isBuilt {
 			f.log.Restart(n)
 			return nil
 		}
 	} else if rec.Op < oplog.OpDiverged {
-		f.buildUnbuilt(indexedKey{rec.Cache, rec.KeyString()})
+		key := indexedKey{rec.Cache, rec.KeyString()}
+		f.buildUnbuilt(key)
+		delete(f.patches.skipped, key)
 	}
 
 	if f.keyHistories != nil {
@@ -203,6 +215,27 @@ func (f *loadedFile) buildAllUnbuilt() {
 	for key := range f.patches.unbuilt {
 		f.buildUnbuilt(key)
 	}
+}
+
+// skippedPatchesError returns an error that names the entries whose latest version is a skipped patch after record n.
+// It returns nil if there are none.
+func (f *loadedFile) skippedPatchesError(n uint64) error {
+	var names []string
+	for key, number := range f.patches.skipped {
+		name := strconv.Quote(key.key)
+		if int(key.cache) < len(f.tablesByIndex) { // The damage may include the declaration of the cache.
+			name += " (cache " + f.tablesByIndex[key.cache].spec.Name + ")"
+		}
+		if number > n {
+			names = append(names, name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+
+	slices.Sort(names)
+	return fmt.Errorf("the file is damaged, and has lost the latest version of %s", strings.Join(names, ", "))
 }
 
 // patchedSize returns the size of the values that the patches among the records stand for.

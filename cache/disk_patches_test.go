@@ -231,7 +231,7 @@ func TestPatchIsAppliedOnlyToItsBase(t *testing.T) {
 	}
 }
 
-func TestSalvageLeavesOutThePatchesBehindADamagedOne(t *testing.T) {
+func TestSalvageNamesTheEntryWhosePatchesFollowADamagedOne(t *testing.T) {
 	at := func(step int) string { return valueAtStep(payloadOf(2000), step) }
 	file := copyFileWith(
 		logFrameFrom(11, recordInFlight(at(0))),
@@ -245,8 +245,24 @@ func TestSalvageLeavesOutThePatchesBehindADamagedOne(t *testing.T) {
 	for _, s := range lost {
 		values = append(values, string(s.Value))
 	}
-	if err != nil || !slices.Equal(values, []string{at(1), "v"}) {
-		t.Errorf("%d values are salvaged with the error %v, want step 1 and the later entry", len(values), err)
+	const says = `has lost the latest version of "k" (cache `
+	if !strings.Contains(fmt.Sprint(err), says) || !slices.Equal(values, []string{at(1), "v"}) {
+		t.Errorf("%d values are salvaged with the error %v, want step 1, a later one and %q", len(values), err, says)
+	}
+
+	ignore := func(string, *Entry) error { return nil }
+	if err := ReadCopy(bytes.NewReader(file), ignore); !strings.Contains(fmt.Sprint(err), says) {
+		t.Errorf("ReadCopy returns %v, want %q", err, says)
+	}
+
+	f, _ := salvageFile(bytes.NewReader(file), nil)
+	if err := f.skippedPatchesError(14); err != nil {
+		t.Errorf("the cluster has the last patch, but the error is %v", err)
+	}
+
+	rewritten := slices.Concat(file, logFrameFrom(16, recordOfPut("k", "finished")))
+	if _, _, err := Salvage(bytes.NewReader(rewritten), nil, 0); err != nil {
+		t.Errorf("a whole version follows the patches, but the error is %v", err)
 	}
 }
 

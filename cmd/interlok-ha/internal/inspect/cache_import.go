@@ -174,14 +174,14 @@ func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 		return err
 	}
 
-	lost, shared, err := (&cache.Maps{MessageID: mirror.ID}).Salvage(in, log.Terms, log.Seq)
-	if readErr, isUnreadable := errors.AsType[*fs.PathError](err); isUnreadable {
+	lost, shared, damage := (&cache.Maps{MessageID: mirror.ID}).Salvage(in, log.Terms, log.Seq)
+	if readErr, isUnreadable := errors.AsType[*fs.PathError](damage); isUnreadable {
 		return unreadableError(readErr, len(lost))
 	}
-	if err != nil {
+	if damage != nil && len(lost) == 0 && shared == 0 {
 		return &admin.Error{
 			Kind:   admin.KindRefused,
-			Detail: err.Error() + "; nothing was imported",
+			Detail: damage.Error() + "; nothing was imported",
 			Mend: "if a newer release wrote the file, import it with that one; otherwise it is too damaged: " +
 				"delete it, and if the cluster lacks entries, import an export or another machine's cache.aside",
 		}
@@ -193,7 +193,16 @@ func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 			return err
 		}
 	}
-	return i.flush(ctx)
+	if err := i.flush(ctx); err != nil || damage == nil {
+		return err
+	}
+
+	return &admin.Error{
+		Kind:   admin.KindRefused,
+		Detail: fmt.Sprintf("%v; the rest was imported (%s written, or there already)", damage, i.writtenText()),
+		Mend: "these messages and runs can repeat steps that they have finished, so check them before the service " +
+			"goes on; then delete the file, because a second import recovers no more",
+	}
 }
 
 // unreadableError returns the error for a cache file that could be read only in part. found counts the lost changes in

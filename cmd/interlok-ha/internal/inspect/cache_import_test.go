@@ -2,15 +2,18 @@ package inspect
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"io/fs"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"testing/iotest"
@@ -72,5 +75,43 @@ func TestImportAcceptsAnEarlyEndButWritesNothingAfterAReadError(t *testing.T) {
 			t.Errorf("%v after %d bytes gives %d entries and %v, want %d and %q",
 				tt.end, tt.size, i.written, err, tt.written, tt.says)
 		}
+	}
+}
+
+func TestImportOfADamagedFileWritesTheRestAndNamesTheOutdatedEntry(t *testing.T) {
+	dir := t.TempDir()
+	bind := netip.MustParseAddrPort("127.0.0.1:0")
+	c, err := cache.Open(cache.Config{Cluster: "file", Name: "a", Bind: bind, Dir: dir})
+	must(t, err)
+
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { _ = c.Run(ctx) })
+	t.Cleanup(running.Wait)
+
+	must(t, c.Promote(cache.Reign{Epoch: 1, Instance: c.Instance()}))
+	n, err := c.Named(cache.DefaultName)
+	must(t, err)
+
+	// Each step waits for the disk, and so gets a frame of its own.
+	value := strings.Repeat("payload", 300)
+	for _, step := range []string{"received", "CHARGED", "shipped"} {
+		value += step
+		at, err := n.Write(ctx, "o-1", []byte(value), true)
+		must(t, err)
+		must(t, c.HeldOrAlone(ctx, at))
+	}
+	must(t, n.Put(ctx, "later", []byte("v")))
+	stop()
+	running.Wait()
+
+	file, err := os.ReadFile(filepath.Join(dir, "cache.copy"))
+	must(t, err)
+	damaged := bytes.Replace(file, []byte("CHARGED"), []byte("damaged"), 1)
+
+	i := importer{client: emptyCluster(t)}
+	err = i.readAside(t.Context(), bytes.NewReader(damaged))
+	if i.written != 2 || !strings.Contains(fmt.Sprint(err), `lost the latest version of "o-1"`) {
+		t.Errorf("the import writes %d entries and returns %v, want 2 and the key o-1", i.written, err)
 	}
 }
