@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -93,7 +95,8 @@ type importer struct {
 	places  []string // where each line of the batch is in the input
 	written int
 
-	unrelated bool // whether the cache file shares no record with the cluster's log
+	unrelated    bool     // whether the cache file shares no record with the cluster's log
+	outdatedRuns []string // quoted keys of the runs that are further in the cache file than in the cluster
 }
 
 func (i *importer) writtenText() string { return screen.Count(i.written, "entry", "entries") }
@@ -193,13 +196,30 @@ func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 			return err
 		}
 	}
-	if err := i.flush(ctx); err != nil || damage == nil {
+	if err := i.flush(ctx); err != nil {
 		return err
+	}
+	return i.outdatedError(damage)
+}
+
+// outdatedError returns an error that names the entries whose latest version the import has not recovered, or nil.
+// damage names those that the file itself has lost, and may be nil.
+func (i *importer) outdatedError(damage error) error {
+	var losses []string
+	if damage != nil {
+		losses = append(losses, damage.Error())
+	}
+	if len(i.outdatedRuns) > 0 {
+		losses = append(losses, "an import replaces no run, so the cluster keeps an earlier version of "+
+			strings.Join(i.outdatedRuns, ", "))
+	}
+	if len(losses) == 0 {
+		return nil
 	}
 
 	return &admin.Error{
 		Kind:   admin.KindRefused,
-		Detail: fmt.Sprintf("%v; the rest was imported (%s written, or there already)", damage, i.writtenText()),
+		Detail: strings.Join(losses, "; ") + "; the rest was imported",
 		Mend: "these messages and runs can repeat steps that they have finished, so check them before the service " +
 			"goes on; then delete the file, because a second import recovers no more",
 	}
@@ -280,6 +300,10 @@ func (i *importer) restore(ctx context.Context, s cache.Salvaged) error {
 	if s.Removed {
 		return nil
 	}
+	if s.Existed && isRun(s.Value) { // The instance skips this line.
+		i.outdatedRuns = append(i.outdatedRuns, strconv.Quote(s.Key))
+	}
+
 	l := admin.NewCacheLine(name, &s.Entry)
 	l.IfAbsent = !s.Existed
 	line, _ := json.Marshal(l) // text and booleans can always be encoded
@@ -288,4 +312,10 @@ func (i *importer) restore(ctx context.Context, s cache.Salvaged) error {
 	}
 	// The entry is sent at once, so that the service has little time to write the key after the check above.
 	return i.flush(ctx)
+}
+
+// isRun reports whether a value is the main record of a workflow's run.
+func isRun(value []byte) bool {
+	m, err := mirror.Unmarshal(value)
+	return err == nil && m.Flow() && !mirror.IsPart(m.ID)
 }

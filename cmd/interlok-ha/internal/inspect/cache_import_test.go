@@ -3,6 +3,7 @@ package inspect
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"io/fs"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -38,14 +40,24 @@ func madeCacheFile(t *testing.T) []byte {
 }
 
 // emptyCluster returns the client of an instance that accepts each imported line.
-func emptyCluster(t *testing.T) *admin.Client {
+func emptyCluster(t *testing.T) *admin.Client { return clusterWith(t, admin.CacheStats{}, nil) }
+
+// clusterWith is like emptyCluster, but the instance reports that log, and has that entry under each key.
+func clusterWith(t *testing.T, log admin.CacheStats, entry any) *admin.Client {
 	socket := filepath.Join(system.SocketDir(t), "s")
 	listener, err := net.Listen("unix", socket)
 	must(t, err)
 
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		lines, _ := io.ReadAll(r.Body)
-		_, _ = fmt.Fprintf(w, `{"written":%d}`, bytes.Count(lines, []byte("\n")))
+		switch {
+		case r.URL.Query().Has("terms"):
+			_ = json.NewEncoder(w).Encode(log)
+		case r.Method == http.MethodGet:
+			_ = json.NewEncoder(w).Encode(entry)
+		default:
+			lines, _ := io.ReadAll(r.Body)
+			_, _ = fmt.Fprintf(w, `{"written":%d}`, bytes.Count(lines, []byte("\n")))
+		}
 	}))
 	must(t, s.Listener.Close())
 	s.Listener = listener
@@ -78,7 +90,9 @@ func TestImportAcceptsAnEarlyEndButWritesNothingAfterAReadError(t *testing.T) {
 	}
 }
 
-func TestImportOfADamagedFileWritesTheRestAndNamesTheOutdatedEntry(t *testing.T) {
+// fileOfSteps returns a cache.copy in which an entry in flight takes each of the values, each in a frame of its own. It
+// also returns the log of a cluster that has only the first value.
+func fileOfSteps(t *testing.T, key string, values ...[]byte) (file []byte, log admin.CacheStats) {
 	dir := t.TempDir()
 	bind := netip.MustParseAddrPort("127.0.0.1:0")
 	c, err := cache.Open(cache.Config{Cluster: "file", Name: "a", Bind: bind, Dir: dir})
@@ -93,25 +107,49 @@ func TestImportOfADamagedFileWritesTheRestAndNamesTheOutdatedEntry(t *testing.T)
 	n, err := c.Named(cache.DefaultName)
 	must(t, err)
 
-	// Each step waits for the disk, and so gets a frame of its own.
-	value := strings.Repeat("payload", 300)
-	for _, step := range []string{"received", "CHARGED", "shipped"} {
-		value += step
-		at, err := n.Write(ctx, "o-1", []byte(value), true)
+	for i, value := range values {
+		at, err := n.Write(ctx, key, value, true)
 		must(t, err)
 		must(t, c.HeldOrAlone(ctx, at))
+		if i == 0 {
+			log = admin.CacheStats{Terms: c.Terms(), Seq: at.N}
+		}
 	}
-	must(t, n.Put(ctx, "later", []byte("v")))
 	stop()
 	running.Wait()
 
-	file, err := os.ReadFile(filepath.Join(dir, "cache.copy"))
+	file, err = os.ReadFile(filepath.Join(dir, "cache.copy"))
 	must(t, err)
+	return file, log
+}
+
+func TestImportOfADamagedFileWritesTheRestAndNamesTheOutdatedEntry(t *testing.T) {
+	payload := strings.Repeat("payload", 300)
+	file, _ := fileOfSteps(t, "o-1", []byte(payload), []byte(payload+"CHARGED"), []byte(payload+"CHARGED, shipped"))
 	damaged := bytes.Replace(file, []byte("CHARGED"), []byte("damaged"), 1)
 
 	i := importer{client: emptyCluster(t)}
-	err = i.readAside(t.Context(), bytes.NewReader(damaged))
-	if i.written != 2 || !strings.Contains(fmt.Sprint(err), `lost the latest version of "o-1"`) {
-		t.Errorf("the import writes %d entries and returns %v, want 2 and the key o-1", i.written, err)
+	err := i.readAside(t.Context(), bytes.NewReader(damaged))
+	if i.written != 1 || !strings.Contains(fmt.Sprint(err), `lost the latest version of "o-1"`) {
+		t.Errorf("the import writes %d entries and returns %v, want 1 and the key o-1", i.written, err)
+	}
+}
+
+func TestImportNamesARunThatIsFurtherInTheFile(t *testing.T) {
+	const key = mirror.RunPrefix + "job/1"
+	runAt := func(step string) []byte {
+		m := mirror.Message{ID: key, State: mirror.InFlight, Payload: []byte(mirror.FlowMark + "1}" + step)}
+		value, err := m.MarshalBinary()
+		must(t, err)
+		return value
+	}
+
+	file, log := fileOfSteps(t, key, runAt("charged"), runAt("shipped"))
+	entry := map[string]any{"seq": log.Seq, "value": runAt("charged"), "encoding": "base64"}
+
+	i := importer{client: clusterWith(t, log, entry)}
+	err := i.readAside(t.Context(), bytes.NewReader(file))
+	if !strings.Contains(fmt.Sprint(err), `keeps an earlier version of "flow/job/1"`) {
+		t.Errorf("the import returns %v, want an error that names the run", err)
 	}
 }
