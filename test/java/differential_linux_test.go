@@ -210,6 +210,8 @@ func TestProof(t *testing.T) {
 		"response":       2,
 		"jms-reply":      4,
 
+		"same-subfolder":  1,
+		"other-subfolder": 2, // The file has the name, the time and the content of the first one.
 		"jms-in-stop":     1,
 		"jms-before-stop": 2,
 		"file-in-stop":    2, // An identical file may be sent again on purpose.

@@ -3,9 +3,12 @@ import com.adaptris.core.Channel;
 import com.adaptris.core.DefaultAdaptrisMessageImp;
 import com.adaptris.core.Service;
 import com.adaptris.core.WorkflowImp;
+import com.adaptris.core.fs.FsConsumerImpl;
 import com.adaptris.core.management.UnifiedBootstrap;
+import java.io.File;
 import java.io.InputStream;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.nio.file.Paths;
 
 /**
@@ -65,6 +68,8 @@ public class Inherited {
     deliver("met-twice", Cases.message("m"));
     if (second) deliver("met-twice", Cases.message("m"));
     deliver("same-file", fromFolder("1000"));
+    consume("same-subfolder", "shops/north");
+    consume("other-subfolder", second ? "south/today" : "north/today");
     Service notify = new Main.Step("notify") {
       @Override
       public void doService(AdaptrisMessage m) {
@@ -121,6 +126,18 @@ public class Inherited {
       }
     };
     Cases.workflow(workflow, new RandomAdapter.Splitter("split", each, true)).onAdaptrisMessage(Cases.message("m"));
+  }
+
+  /** Lets a consumer find a file in a subfolder. The consumer's own folder differs between the runs. */
+  static void consume(String name, String subfolder) throws Exception {
+    Path in = Main.folder.resolve(name + "-" + second);
+    Files.createFile(Files.createDirectories(in.resolve(subfolder)).resolve("orders.csv"));
+    new FsConsumerImpl(in.toFile(), Cases.workflow(name, Cases.to(name))) {
+      @Override
+      protected AdaptrisMessage createAdaptrisMessage(File renamed) {
+        return fromFolder("1000");
+      }
+    }.pollNow();
   }
 
   /** Returns a message with the metadata of a file, and without any that interlok.ha.id names. */

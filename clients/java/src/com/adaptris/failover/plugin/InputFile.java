@@ -7,6 +7,8 @@ import java.nio.file.Files;
 /** A file that a consumer has in progress. Except where a field says otherwise, only the consumer's thread uses it. */
 final class InputFile extends Work {
   static final ThreadLocal<InputFile> CURRENT = new ThreadLocal<>();
+  /** This is the subfolder that a traversing consumer is reading, with a slash at its end. Otherwise it is empty. */
+  static final ThreadLocal<String> SUBFOLDER = ThreadLocal.withInitial(() -> "");
 
   /** This is the file's name before the consumer renamed it. Any thread may read it. */
   final File original;

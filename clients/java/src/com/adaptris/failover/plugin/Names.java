@@ -40,8 +40,14 @@ final class Names {
     for (String keys : System.getProperty(PROPERTY, "").split(";")) {
       if (id == null) id = join(m, keys.split(","));
     }
-    if (id == null) id = join(m, FILE_KEYS.split(","));
+    if (id == null) id = ofFile(m);
     return id == null ? null : fit(workflow + "/" + id);
+  }
+
+  /** Returns the name of a file, or null. Copies of one file in two subfolders are two messages. */
+  private static String ofFile(AdaptrisMessage m) {
+    String id = join(m, FILE_KEYS.split(","));
+    return id == null ? null : InputFile.SUBFOLDER.get() + id;
   }
 
   /** Returns the name of a message without a lasting one. It has Interlok's id, which is usually new each time. */
