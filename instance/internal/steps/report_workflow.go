@@ -169,7 +169,7 @@ func inFlightError(st *admin.Step) error {
 }
 
 func doneError(id string) error {
-	const hint = "it need not be delivered again"
+	const hint = "it need not be delivered again; if it is a new message, give it an id of its own"
 	return duplicateError(&profiler.DuplicateError{ID: id, Done: true}, admin.MessageDone, hint)
 }
 
