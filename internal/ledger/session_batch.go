@@ -3,7 +3,7 @@ package ledger
 import "runtime"
 
 // The stream of steps commits all the calls that have arrived together. This file does the same for the parallel
-// effects of an embedded program, each of which calls its session from a goroutine of its own.
+// messages and effects of an embedded program, each of which calls its session from a goroutine of its own.
 
 // batch is a set of calls that share a write, a wait for the commit, and a check of the lease.
 type batch struct {
