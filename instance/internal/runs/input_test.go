@@ -90,3 +90,23 @@ func TestInputIsComparedOnlyOnRequest(t *testing.T) {
 		a.must(a.Start(t.Context(), child))
 	}
 }
+
+// A workflow may derive the names of its steps from the raw input, so all attempts need the same bytes.
+func TestEachAttemptGetsTheSameBytesOfTheInput(t *testing.T) {
+	a, b := pair(t, nil)
+	w := flowapi.Workflow{Name: "w"}
+	a.work(w)
+
+	// The worker has joined once it has had a task, so the next run begins together with its start.
+	a.start("0")
+	a.report(<-a.tasks, flowapi.Report{Op: flowapi.OpComplete})
+
+	a.must(a.Start(t.Context(), flowapi.Run{Workflow: "w", ID: "1", Input: []byte(`{ "item": "kettle" }`)}))
+	first := <-a.tasks
+
+	b.lead(2, a)
+	b.work(w)
+	if second := <-b.tasks; string(first.Input) != string(second.Input) {
+		t.Errorf("the first attempt gets the input %s, and the second %s", first.Input, second.Input)
+	}
+}
