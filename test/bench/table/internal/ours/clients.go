@@ -1,9 +1,7 @@
 package main
 
 import (
-	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -20,8 +18,7 @@ type client struct {
 }
 
 func clientWorks(program, socket string) map[string]turn.Work {
-	dial := func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", socket) }
-	c := client{program, socket, &http.Client{Transport: &http.Transport{DialContext: dial}}}
+	c := client{program, socket, turn.UnixClient(socket)}
 
 	const entries = "/v1/cache/FAILOVER_CACHE/"
 	shell := turn.Store{

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -22,11 +23,15 @@ const (
 )
 
 // clientWorks has psql in place of curl and our command line, and a query behind an HTTP server in place of a route of
-// the dashboard.
-func (in inbox) clientWorks() map[string]turn.Work {
-	server := httptest.NewServer(http.HandlerFunc(in.answer)) // It ends with the program.
+// the dashboard. The server listens on a Unix socket, as our instance does.
+func (in inbox) clientWorks(socket net.Listener) map[string]turn.Work {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(in.answer))
+	server.Listener = socket
+	server.Start() // It ends with the program.
+
+	client := turn.UnixClient(socket.Addr().String())
 	route := func(want, name, arg string) error {
-		return turn.Get(server.Client(), server.URL+"/"+name+"?"+url.QueryEscape(arg), want)
+		return turn.Get(client, "http://inbox/"+name+"?"+url.QueryEscape(arg), want)
 	}
 
 	store := turn.Store{

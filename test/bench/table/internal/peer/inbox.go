@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 
@@ -42,6 +43,11 @@ func inboxWorks(url string) (map[string]turn.Work, error) {
 	}
 	in := inbox{db, url}
 
+	socket, err := net.Listen("unix", filepath.Join(os.TempDir(), "http"))
+	if err != nil {
+		return nil, err
+	}
+
 	deliver := turn.Repeated(func(id string, effects int) error { return in.deliver(id, effects, turn.Receipt) })
 	deliverOne := turn.Repeated(func(id string, _ int) error { return in.deliver(id, 1, turn.Receipt) })
 	result := turn.WithText(func(id, text string) error { return in.deliver(id, 1, text) })
@@ -62,7 +68,7 @@ func inboxWorks(url string) (map[string]turn.Work, error) {
 		"get":            store.Gets,
 		"fill":           turn.Repeated(in.fill),
 	}
-	maps.Copy(works, in.clientWorks())
+	maps.Copy(works, in.clientWorks(socket))
 
 	_, err = db.Exec(context.Background(), schema)
 	return works, err

@@ -2,9 +2,17 @@ package turn
 
 import (
 	"cmp"
+	"context"
 	"io"
+	"net"
 	"net/http"
 )
+
+// UnixClient returns a client that sends all requests to a Unix socket.
+func UnixClient(socket string) *http.Client {
+	dial := func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", socket) }
+	return &http.Client{Transport: &http.Transport{DialContext: dial}}
+}
 
 // Get fails unless the answer to a request contains want.
 func Get(client *http.Client, url, want string) error {
