@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/test/lab"
@@ -54,35 +55,33 @@ func endsWorkflow(s admin.Step) bool {
 	return s.Kind == admin.StepWorkflow && s.Phase != admin.StepStarted
 }
 
-func TestSourceIsAcknowledgedOnlyAfterTheCommit(t *testing.T) {
+// A master that has lost its quorum ends the adapter. A message that was not acknowledged by then is published again.
+func TestSourceIsAcknowledgedWithoutWaitingForACommit(t *testing.T) {
 	dir := t.TempDir()
-	commits := map[string]int{}
-	var endedParts int
+	ends := map[string]int{}
 	runCommits(t, dir, "acknowledge", func(s admin.Step) string {
-		if endsWorkflow(s) && strings.Contains(s.ID, "/split:") {
-			endedParts++
-		}
-		if !s.Commit {
+		if !endsWorkflow(s) || s.Step == "unpublished" || strings.Contains(s.ID, "/split:") {
 			return ""
 		}
 
-		if confirmedIn(journal(t, dir))[s.Step] {
-			t.Errorf("%s: the message was acknowledged before its end was committed", s.Step)
-		}
-		if endedParts != 3 {
-			t.Errorf("%s: the commit covers the ends of %d parts, want 3", s.Step, endedParts)
+		// The commit takes until the message is acknowledged, and then fails.
+		deadline := time.Now().Add(5 * time.Second)
+		for !confirmedIn(journal(t, dir))[s.Step] {
+			if time.Now().After(deadline) {
+				t.Errorf("%s: the acknowledgement waits for the commit", s.Step)
+				return ""
+			}
+			time.Sleep(10 * time.Millisecond)
 		}
 
-		commits[s.Step]++
-		if commits[s.Step] == 1 {
-			return "no-replica"
-		}
-		return ""
+		ends[s.Step]++
+		return "no-replica"
 	})
 
-	want := map[string]int{"on-return": 2, "by-callback": 2, "by-interceptor": 2, "failed": 2}
-	if !maps.Equal(commits, want) {
-		t.Errorf("requested commits = %v, want %v", commits, want)
+	// An end that is sent again would hold up the reports behind it.
+	want := map[string]int{"on-return": 1, "by-callback": 1, "by-interceptor": 1, "failed": 1}
+	if !maps.Equal(ends, want) {
+		t.Errorf("reported ends = %v, want %v", ends, want)
 	}
 }
 

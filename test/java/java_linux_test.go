@@ -196,7 +196,7 @@ func TestTakeover(t *testing.T) {
 				maybe[key+" "+producer] = true
 			}
 		}
-		// The end of a message is committed before its confirmation, so the kill can come between the two.
+		// The end of a message is reported before its confirmation, so the kill can come between the two.
 		finished := byName(entries(t, c, name, "ls"))
 		for _, l := range all {
 			done := confirmed[l.message] || finished[l.message].State == "done"

@@ -3,7 +3,6 @@ package com.adaptris.failover.plugin;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
-import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
@@ -13,10 +12,13 @@ import java.util.function.BooleanSupplier;
 /**
  * Sends the steps of messages to the instance.
  *
- * <p>Reports wait in one queue, from which a thread sends many in one request. Two reports have to be committed before
- * their thread continues: the start of a producer, which is called a fence, and the end of a message that has
- * published. They bypass the queue, and take the queued reports of their own message along. Only one request at a time
- * has reports of a message, so they arrive in order.
+ * <p>Reports wait in one queue, from which a thread sends many in one request. The start of a producer, which is called
+ * a fence, has to be committed before its thread continues. It bypasses the queue, and takes the queued reports of its
+ * own message along. Only one request at a time has reports of a message, so they arrive in order.
+ *
+ * <p>The end of a message does not wait for its commit, because Interlok acknowledges the message next. A master that
+ * has lost its quorum would end the process during that wait, and the source would have the message published again. An
+ * end that is lost only leaves the message listed, because a successor runs nothing but what its source delivers.
  *
  * <p>A long queue leaves out only what no successor needs: services, and new parts that do not publish. A message is
  * never left out. If the queue is full, the message waits at its start.
@@ -37,7 +39,6 @@ final class Reports {
   private static final Object LOCK = new Object(); // It guards the fields below and all outboxes.
   private static final Set<Report> QUEUE = new LinkedHashSet<>(); // a report stays until the instance has answered
   private static int payloadChars; // in the queue
-  private static int waitingEnds; // So many messages wait for the commit of their end.
   private static Long idleAt; // This is the System.nanoTime at which IDLE is due. It is null once IDLE was sent.
 
   private Reports() {}
@@ -45,11 +46,10 @@ final class Reports {
   /** What this class knows of one run. */
   static final class Outbox {
     private final Deque<Report> queued = new ArrayDeque<>(4);
-    private final Set<Run> unsentParts = new HashSet<>(); // These parts have published, and have queued reports.
     private Thread sender; // whose request has reports of this run now
     private boolean started; // The start of the run was queued, and the instance has not refused it for lack of room.
     private volatile boolean committed; // A fence of the run has been granted.
-    volatile boolean publishes; // The run has come to a fence, or has left out a publish of an earlier delivery.
+    volatile boolean publishes; // The run has come to a fence.
     volatile boolean cancelled; // The instance has answered that an operator has cancelled the run.
   }
 
@@ -73,6 +73,10 @@ final class Reports {
 
     boolean startsRun() {
       return kind.equals("workflow") && phase.equals("started");
+    }
+
+    boolean endsRun() {
+      return kind.equals("workflow") && !startsRun();
     }
 
     /** Returns the JSON object without its closing brace. */
@@ -120,45 +124,11 @@ final class Reports {
     queueEnd(new Report(r, "producer", step, "completed", null));
   }
 
-  /** Notes that a publish was left out, because an earlier delivery has made it. */
-  static void skipped(Run r) {
-    r.outbox.publishes = true;
-    r.root.outbox.publishes = true;
-  }
-
-  /** Reports the end of a step that began at a System.nanoTime. The error is null if the step has completed. */
-  static void stepEnded(Run r, String kind, String step, long began, String error) {
-    queueEnd(timedEnd(r, kind, step, began, error));
-  }
-
-  /**
-   * Reports the end of a message or a part. If a message has published, this returns only when its end is committed,
-   * because Interlok acknowledges the message to its source next. An instance that is no longer master ends this
-   * process.
-   */
-  static void runEnded(Run r, String error) {
-    Report end = timedEnd(r, "workflow", r.workflow, r.began, error);
-    if (r.whole != null || !r.outbox.publishes) {
-      queueEnd(end);
-      return;
-    }
-
-    synchronized (LOCK) {
-      waitingEnds++;
-    }
-    try {
-      commit(end);
-    } finally {
-      synchronized (LOCK) {
-        waitingEnds--;
-      }
-    }
-  }
-
-  private static Report timedEnd(Run r, String kind, String step, long began, String error) {
+  /** Reports the end of a step or a run that began at a System.nanoTime. The error is null if it has completed. */
+  static void ended(Run r, String kind, String step, long began, String error) {
     Report report = new Report(r, kind, step, error == null ? "completed" : "failed", error);
     report.tookUs = TimeUnit.NANOSECONDS.toMicros(System.nanoTime() - began);
-    return report;
+    queueEnd(report);
   }
 
   private static void queueEnd(Report report) {
@@ -170,28 +140,6 @@ final class Reports {
       full = QUEUE.size() > FULL_QUEUE;
     }
     if (full && r.outbox.publishes) sendOwn(r, null); // fences bypass the limit, so they must not fill the queue
-  }
-
-  /** Waits until the end of a message is committed, together with what its parts have published. */
-  private static void commit(Report end) {
-    Run r = end.run;
-    Retries retries = new Retries("the end of " + r.id + " waits");
-    for (; ; ) {
-      Run part = unsentPart(r);
-      Instance.Answer a = part != null ? sendOwn(part, null) : sendOwn(r, end.fields() + ",\"commit\":true}");
-      if (a != null && a.status != 200 && !a.refused()) {
-        retries.pause(a);
-      } else if (part == null) {
-        if (a.refused()) Log.rarely("end " + a.kind(), "the end of " + r.id + " is not recorded: " + a);
-        return;
-      }
-    }
-  }
-
-  private static Run unsentPart(Run r) {
-    synchronized (LOCK) {
-      return r.outbox.unsentParts.isEmpty() ? null : r.outbox.unsentParts.iterator().next();
-    }
   }
 
   /**
@@ -267,7 +215,6 @@ final class Reports {
     Run r = report.run;
     QUEUE.add(report);
     r.outbox.queued.add(report);
-    if (r.whole != null && r.outbox.publishes) r.root.outbox.unsentParts.add(r);
     if (r.outbox.queued.size() == 1) LOCK.notifyAll();
   }
 
@@ -320,8 +267,7 @@ final class Reports {
         }
         if (!request.reports.isEmpty()) return request;
 
-        // A message whose end waits is not acknowledged yet, so the successor has to find it among the last ones.
-        if (idleAt != null && idleAt - System.nanoTime() <= 0 && waitingEnds == 0) {
+        if (idleAt != null && idleAt - System.nanoTime() <= 0) {
           idleAt = null;
           return request;
         }
@@ -347,7 +293,7 @@ final class Reports {
     }
   }
 
-  /** Paces the repetitions of a report whose commit has failed, and logs each new reason. */
+  /** Paces the repetitions of a fence whose commit has failed, and logs each new reason. */
   private static final class Retries {
     private final String what;
     private String logged = "";
@@ -395,7 +341,13 @@ final class Reports {
         Instance.Answer a = Instance.post(body.append(']').toString());
 
         handled = a.status == 200 ? reports.size() : Math.min(a.taken(), reports.size());
-        if (handled < reports.size() && a.refused()) noteRefusal(reports.get(handled++), a);
+        if (handled == reports.size()) return a;
+
+        if (a.refused()) {
+          noteRefusal(reports.get(handled++), a);
+        } else if (a.uncommitted() && reports.get(handled).endsRun()) {
+          handled++; // It is recorded. Repeating it would only wait for the commit again, and hold up the queue.
+        }
         return a;
       } finally {
         release(handled);
@@ -415,7 +367,6 @@ final class Reports {
           QUEUE.remove(r);
           payloadChars -= r.payload.length();
           r.run.outbox.queued.remove();
-          if (r.run.outbox.queued.isEmpty()) r.run.root.outbox.unsentParts.remove(r.run);
         }
         if (lacksRoom) refused.run.outbox.started = false; // The run's next fence reports the start again.
 
