@@ -70,9 +70,10 @@ type Step struct {
 	// default, the instance measures the time between the reports of the start and the end.
 	TookUs *int64 `json:"tookUs,omitempty"`
 	// Fence makes the start of a producer fail if no workflow is open for its message. Without it, such a start is
-	// ignored, and counted as late. Inside a workflow, each start of a producer waits for its commit.
+	// ignored, and counted as late. Inside a workflow, each start of a producer waits for its commit. In a cluster
+	// without a quorum, Fence also makes the start fail while no slave is in sync.
 	Fence bool `json:"fence,omitempty"`
-	// Alone has no effect, and is accepted for the clients of 0.13.0.
+	// Alone lets a producer with Fence start without a slave, as other producers do.
 	Alone bool `json:"alone,omitempty"`
 	// Digest identifies the content that a producer publishes, for example by a hash of at most 64 bytes. Set it when
 	// you report the producer's start. Once the step has completed, the message's cache entry lists the digest in its

@@ -111,7 +111,7 @@ func (s *Step) check() error {
 			`write "phase":"failed", or leave it out`)
 	case s.Fence && (s.Kind != StepProducer || !begins):
 		return usage(`the field "fence" can be set only at the start of a producer`, "leave it out elsewhere")
-	case s.Alone && !s.Fence: // UPGRADE(0.13.0): Its jar and libraries send the field.
+	case s.Alone && !s.Fence:
 		return usage(`the field "alone" can be set only beside "fence"`, "leave it out elsewhere")
 	case s.Digest != "" && (s.Kind != StepProducer || !begins):
 		return usage(`the field "digest" can be set only at the start of a producer`, "leave it out elsewhere")

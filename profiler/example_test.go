@@ -248,6 +248,13 @@ func ExampleFence() {
 	// profiler: a fenced step was refused: its message has no id
 }
 
+func ExampleAlone() {
+	// The step also runs while a master without a quorum has no slave.
+	send := inMemory().Producer("send", profiler.Fence(), profiler.Alone())
+	fmt.Println(send.Do(context.Background(), "4711", func(context.Context) error { return nil }))
+	// Output: <nil>
+}
+
 func ExampleStored() {
 	p, stop := listen()
 	fmt.Println(p.Workflow("orders", profiler.Stored()).Stored())

@@ -25,8 +25,15 @@ var errFenceWithoutLedger = fmt.Errorf("profiler: a fenced step was refused: %w"
 // is therefore recorded as a message of its own. It is refused with [ErrNoID] if it has no id then, and with [ErrEnded]
 // if the workflow of its message has returned. It is also refused if the profiler lacks the plugin failover.
 //
+// In a cluster without a quorum, a fenced step is refused while no slave is in sync, unless it also has [Alone].
+//
 // If the step's argument has an id of its own, that id is done when the step has succeeded, so [Dedupe] skips it.
 func Fence() StepOption { return func(s *Step) { s.fenced = true } }
+
+// Alone lets a step made with [Fence] run on a master without a quorum that has no slave in sync, as a plain producer
+// does. Its start is then only on that master's disk, so a master that is elected while this machine is away does not
+// know of the step.
+func Alone() StepOption { return func(s *Step) { s.alone = true } }
 
 // Fenced reports whether the step was made with [Fence].
 func (s *Step) Fenced() bool { return s != nil && s.fenced }

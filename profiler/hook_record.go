@@ -165,7 +165,10 @@ func (r *record) beginProducer(s *Step, run, parcel string) error {
 
 	c := ledger.Call{Op: ledger.OpPublish, Step: s.storedName(ledger.MaxReported), Run: run, Parcel: parcel}
 	c.Instance = ledger.Cut(s.instance, ledger.MaxReported)
-	if parcel != "" && !s.fenced {
+	switch {
+	case s.fenced && !s.alone:
+		c.Mode = ledger.OnSlave
+	case parcel != "" && !s.fenced:
 		c.Mode = ledger.Listed
 	}
 

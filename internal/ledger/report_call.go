@@ -30,6 +30,17 @@ const Begun Mode = "begun"
 // process that id, and would be skipped if it had a record that is done.
 const Listed Mode = "listed"
 
+// OnSlave is the mode of OpPublish for a producer that must not run on a lone master without a quorum. Its start has to
+// be on a slave, or on a quorum of voters.
+const OnSlave Mode = "on-slave"
+
+// Replicated is a [Store] that has copies on other machines.
+type Replicated interface {
+	// CommitOnSlave is like Commit, and returns its error as uncommitted. It returns unreplicated if the writes are
+	// committed only because a master without a quorum may work alone.
+	CommitOnSlave() (uncommitted, unreplicated error)
+}
+
 // Interrupted is the mode of OpEnd for a reported message that has failed through the cluster's fault. It stays in
 // flight.
 const Interrupted Mode = "interrupted"

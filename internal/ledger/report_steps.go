@@ -38,7 +38,7 @@ func (s *Session) publish(r *reservation, c *Call) (Answer, error) {
 		}
 	}
 
-	a := Answer{term: r.term, isReport: true, publisher: r}
+	a := Answer{term: r.term, isReport: true, publisher: r, needsSlave: c.Mode == OnSlave}
 	if c.Mode == Begun {
 		a = Answer{}
 	}

@@ -47,7 +47,7 @@ func (s story) ship(ctx context.Context, id string) func(error) {
 // shipParcel begins the producer with Fence, so that its parcel gets an entry.
 func (s story) shipParcel(ctx context.Context, id string) func(error) {
 	s.t.Helper()
-	_, end := s.begin(ctx, profiler.Producer, "ship", id, profiler.Fence())
+	_, end := s.begin(ctx, profiler.Producer, "ship", id, profiler.Fence(), profiler.Alone())
 	return end
 }
 

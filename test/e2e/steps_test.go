@@ -173,7 +173,9 @@ func TestStepsBody(t *testing.T) {
 		{begun, "200", `{"taken":1,"late":0}`},
 		{`[` + begun + `,{"id":"m-1","kind":"service","step":"validate","phase":"done"}]`, "400", `steps[1]: phase is \"done\"`},
 		{`{"id":"m-1"`, "400", "the body is no JSON"},
-		// Without a quorum, a master works alone.
+		// Without a quorum, a master works alone, unless the producer has a fence.
+		{`{"id":"m-1","kind":"producer","step":"p","phase":"started","fence":true}`, "503", "do not publish"},
+		{`{"id":"m-1","kind":"producer","step":"p","phase":"started","fence":true,"alone":true}`, "200", `"fence"`},
 		{`{"id":"m-1","kind":"producer","step":"publish","phase":"started"}`, "200", `"fence":{"token":`},
 		{`{"id":"m-2","kind":"producer","step":"p","phase":"started","fence":true}`, "409", "no workflow is open"},
 		{`{"id":"m-2","kind":"service","step":"validate","phase":"started"}`, "200", `{"taken":1,"late":1}`},

@@ -90,7 +90,10 @@ func startOf(m *openMessage, st *admin.Step, r *run) ledger.Call {
 	call.Op = ledger.OpPublish
 	call.Fingerprint = st.Digest
 	call.Parcel = r.parcel
-	if r.parcel != "" && !st.Fence {
+	switch {
+	case st.Fence && !st.Alone:
+		call.Mode = ledger.OnSlave
+	case r.parcel != "" && !st.Fence:
 		call.Mode = ledger.Listed
 	}
 	return call
