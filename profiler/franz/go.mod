@@ -3,7 +3,7 @@ module github.com/interlok-ha/interlok-ha/profiler/franz
 go 1.26.0
 
 require (
-	github.com/interlok-ha/interlok-ha v0.0.0-20270105194315-2a16529ad0ab
+	github.com/interlok-ha/interlok-ha v0.0.0-20270105200859-78a29bd2910e
 	github.com/twmb/franz-go v1.22.5
 	github.com/twmb/franz-go/pkg/kadm v1.20.1
 	github.com/twmb/franz-go/pkg/kfake v0.0.0-20260918054303-01f206a7e32c

@@ -3,7 +3,7 @@ module github.com/interlok-ha/interlok-ha/profiler/grpc
 go 1.26.0
 
 require (
-	github.com/interlok-ha/interlok-ha v0.0.0-20270105194315-2a16529ad0ab
+	github.com/interlok-ha/interlok-ha v0.0.0-20270105200859-78a29bd2910e
 	go.uber.org/goleak v1.3.0
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20261214173527-5f09e1c32006
 	google.golang.org/grpc v1.86.0
