@@ -22,9 +22,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/mcast"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/units"
+	"github.com/interlok-ha/interlok-ha/internal/workload"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/witness"
-	"github.com/interlok-ha/interlok-ha/workload"
 )
 
 // Config describes an instance. [Run] and [Open] accept the zero value: the instance then has the default

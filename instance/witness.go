@@ -17,8 +17,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/schemes"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/workload"
 	"github.com/interlok-ha/interlok-ha/witness"
-	"github.com/interlok-ha/interlok-ha/workload"
 )
 
 const witnessKey = "failover.witness"

@@ -12,8 +12,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/workload"
 	"github.com/interlok-ha/interlok-ha/test/system"
-	"github.com/interlok-ha/interlok-ha/workload"
 )
 
 func TestMain(m *testing.M) {

@@ -15,7 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/workload"
+	"github.com/interlok-ha/interlok-ha/internal/workload"
 )
 
 // notice holds the arguments for failover.notify.command: the new role and, on a master, the fencing token.

@@ -10,8 +10,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/workload"
 	"github.com/interlok-ha/interlok-ha/test/system"
-	"github.com/interlok-ha/interlok-ha/workload"
 )
 
 // TestNoticesAtTheEnd: who stops at once does not wait for what is told of a role that

@@ -21,8 +21,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/workload"
 	"github.com/interlok-ha/interlok-ha/test/effort"
-	"github.com/interlok-ha/interlok-ha/workload"
 )
 
 var seeds = flag.Uint64("seeds", effort.Count[uint64](10, 60), "random schedules of TestOneCommandRuns")

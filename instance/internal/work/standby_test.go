@@ -8,7 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
-	"github.com/interlok-ha/interlok-ha/workload"
+	"github.com/interlok-ha/interlok-ha/internal/workload"
 )
 
 // waitingKeeper runs a command that never gets the permission to work.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
-	"github.com/interlok-ha/interlok-ha/workload"
+	"github.com/interlok-ha/interlok-ha/internal/workload"
 )
 
 // stubborn is a command that ends only when its keeper kills it.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/shell"
-	"github.com/interlok-ha/interlok-ha/workload"
+	"github.com/interlok-ha/interlok-ha/internal/workload"
 )
 
 // This file has the checks about the health check.

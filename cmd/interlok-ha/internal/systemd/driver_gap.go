@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
-	"github.com/interlok-ha/interlok-ha/workload"
+	"github.com/interlok-ha/interlok-ha/internal/workload"
 )
 
 // This file finds the due times that a change of master has skipped.
