@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/demo"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
-	"github.com/interlok-ha/interlok-ha/demo"
 )
 
 func (a *app) demoCmd() *cobra.Command {
