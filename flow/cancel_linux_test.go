@@ -1,6 +1,6 @@
 package flow_test
 
-import "github.com/interlok-ha/interlok-ha/admin"
+import "github.com/interlok-ha/interlok-ha/internal/admin"
 
 // cancelAndRetry checks that the program reports the end of a cancelled attempt, for which a retry waits.
 func (r *rig) cancelAndRetry() {

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // A failed notification is a problem until an operator acknowledges it.

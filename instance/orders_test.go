@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/instance/internal/cacheapi"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // A slave that is asked to pass an order on says at once what the master would:

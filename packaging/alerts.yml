@@ -33,7 +33,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Cluster {{ or $labels.exported_cluster $labels.cluster }} has the problem {{ $labels.code }}; interlok-ha status says more
-          # Generated from the table of problems in admin/problems.go.
+          # Generated from the table of problems in internal/admin/problems.go.
           description: >-
             {{- if eq $labels.code "service-down" -}}
             The service has been down for one and a half leases, even if the cause is maintenance. A service still counts as working while it finishes a timer's job or a workflow's steps before a planned stop.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // machineRoot is the folder below which the settings of this machine are installed. It is a variable for the tests.

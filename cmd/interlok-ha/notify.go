@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // maxReadyDelay is how long an instance waits for a role before it sends READY to systemd anyway. Without

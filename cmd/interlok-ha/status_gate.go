@@ -3,8 +3,8 @@ package main
 import (
 	"slices"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // whyNotReliable returns why the cluster cannot rely on this instance yet, or "" if it can. After each start, an

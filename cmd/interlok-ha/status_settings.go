@@ -3,8 +3,8 @@ package main
 import (
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // printComparison prints whether all members run with the same settings and keys, unless the instance is alone.

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // A voter that runs and waits for its admission is not called silent.

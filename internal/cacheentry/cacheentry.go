@@ -2,8 +2,8 @@
 package cacheentry
 
 import (
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // Describe converts a cache entry to the form that the API returns, without the value.

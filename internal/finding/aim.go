@@ -3,7 +3,7 @@ package finding
 import (
 	"regexp"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 

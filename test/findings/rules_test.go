@@ -4,8 +4,8 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 func TestEachRuleRejectsItsFault(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // Whole returns all that these findings say on a terminal, with a line for each part. A test searches it for a detail

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // Line is one line of an instance's log.

@@ -5,7 +5,7 @@ package lab
 import (
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // lineTime is the time for a line to settle, on a machine that is busy.

@@ -3,7 +3,7 @@ package life
 import (
 	"slices"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // forcedPromotion is an operator's order that makes a host master without a majority. It holds for one term.

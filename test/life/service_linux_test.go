@@ -17,9 +17,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/ha"
 	hainstance "github.com/interlok-ha/interlok-ha/instance"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	_ "github.com/interlok-ha/interlok-ha/witness/postgres"

@@ -87,9 +87,9 @@ const introduction = "# HTTP API\n\n" +
 	"Each instance serves the API on its Unix socket, and over TCP if `failover.admin.listen` is set. " +
 	"[monitor.md](../monitor.md#the-http-api) has examples.\n\n" +
 	"This page lists the [routes](#routes) and the [errors](#errors), and the fields of a [step](#step) and of an " +
-	"[error](#problem). The fields of all other types are in [openapi.json](../../admin/openapi.json), which each " +
-	"instance serves at `/v1/openapi.json`. The Go packages [admin](../../admin) and " +
-	"[flowapi](../../internal/flowapi) explain those fields: try `go doc ./admin Status`. " +
+	"[error](#problem). The fields of all other types are in [openapi.json](../../internal/admin/openapi.json), which each " +
+	"instance serves at `/v1/openapi.json`. The Go packages [admin](../../internal/admin) and " +
+	"[flowapi](../../internal/flowapi) explain those fields: try `go doc ./internal/admin Status`. " +
 	"Later releases may add fields to the answers.\n\n" +
 	"Each route has an access level, which says who may call it over TCP. " +
 	"[SECURITY.md](../../SECURITY.md) has the details, and the rules for the Unix socket.\n\n" +
@@ -98,10 +98,10 @@ const introduction = "# HTTP API\n\n" +
 	"[only codes, counts and names](../../SECURITY.md#what-a-stranger-reads) |\n" +
 	"| token | a caller with the API token, which is in `failover.admin.token.file` |\n"
 
-// TestReference describes the HTTP API by admin/openapi.json, and the fields of two types by their comments in Go.
+// TestReference describes the HTTP API by internal/admin/openapi.json, and the fields of two types by their comments in Go.
 func TestReference(t *testing.T) {
 	var api document
-	if err := json.Unmarshal([]byte(read(t, "admin/openapi.json")), &api); err != nil {
+	if err := json.Unmarshal([]byte(read(t, "internal/admin/openapi.json")), &api); err != nil {
 		t.Fatal(err)
 	}
 	page := introduction + "\n## Routes\n"
@@ -114,7 +114,7 @@ func TestReference(t *testing.T) {
 	}
 	page += "\n## Errors\n\nAn error is a [Problem](#problem) as in RFC 9457.\n" + Header("status", "`kind`", "meaning")
 	kinds := regexp.MustCompile(`(?m)Kind = "(.*)" +// (.*): (\d{3})$`)
-	for _, m := range kinds.FindAllStringSubmatch(read(t, "admin/fault.go"), -1) {
+	for _, m := range kinds.FindAllStringSubmatch(read(t, "internal/admin/fault.go"), -1) {
 		page += Row(m[3], Code(m[1]), m[2])
 	}
 	page += "\n## Types\n\nFields in bold are required in a request, and always present in an answer.\n"

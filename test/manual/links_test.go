@@ -11,7 +11,7 @@ import (
 	"testing"
 	"unicode"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 var (

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 func TestCopiesHaveTheNamesOfTheStatusInProtocol33(t *testing.T) {

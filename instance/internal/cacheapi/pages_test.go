@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // The keys are sorted once for all pages, and anew for the next listing.

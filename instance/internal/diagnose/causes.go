@@ -3,7 +3,7 @@ package diagnose
 import (
 	"slices"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // This file finds the problems that explain an outage, so that a screen can show them before their consequences.

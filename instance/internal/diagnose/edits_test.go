@@ -3,7 +3,7 @@ package diagnose
 import (
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 func TestFailedReloadIsAdvice(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // withUnsyncedPreferred makes the instance a the master. A failback to the preferred instance b has been due for an

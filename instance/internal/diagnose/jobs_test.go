@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 func TestServiceWorksWhileItsMasterAwaitsAJob(t *testing.T) {

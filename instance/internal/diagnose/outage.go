@@ -3,7 +3,7 @@ package diagnose
 import (
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // This file measures outages for the history and the metrics. They count from the first failed health check, whereas

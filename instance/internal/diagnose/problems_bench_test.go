@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // BenchmarkManyProblems measures a periodic search and a status, while each of many workflows has a problem.

@@ -3,9 +3,9 @@ package diagnose
 import (
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // TestReasonsAsSent: an earlier release says by flags alone why it cannot take over.

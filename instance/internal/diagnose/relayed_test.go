@@ -3,8 +3,8 @@ package diagnose
 import (
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 func TestSlaveReportsStuckWork(t *testing.T) {

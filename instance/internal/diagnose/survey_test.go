@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // The snapshot for the status has no Survey, so a finding that needs one would never be shown.

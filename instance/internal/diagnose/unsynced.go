@@ -3,10 +3,10 @@ package diagnose
 import (
 	"slices"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // The problem cache-unreachable says that a slave cannot copy the master's cache. A slave that has begun to copy again

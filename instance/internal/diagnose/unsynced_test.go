@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // withRecoveringSlave makes a the master of b, which was reported as too slow, and is now getting closer.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 func TestForgottenWritesAreAdviceForADay(t *testing.T) {

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // This file records that the service has failed to start on this machine, until it has worked here.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // endOf returns when a term ended, or a time far in the future if the term has not ended.

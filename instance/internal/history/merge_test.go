@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // termOfB returns a term of the master b between two times in seconds. It is open if to is 0.

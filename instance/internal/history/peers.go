@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // toLocalClock limits the length of a peer's history, and converts its times to the clock of this machine. The

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // unfenced returns the terms whose master may still be running its service, because nobody saw the term end.

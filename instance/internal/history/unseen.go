@@ -3,7 +3,7 @@ package history
 import (
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // This file records when an instance could not see who was master, so that such a time does not count as an outage.

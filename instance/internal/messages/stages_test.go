@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
@@ -72,7 +72,7 @@ func TestOnlyAPendingMessageCanBeCancelled(t *testing.T) {
 }
 
 func TestDashboardOffersEachFilter(t *testing.T) {
-	page, err := os.ReadFile("../../../admin/dashboard/index.html")
+	page, err := os.ReadFile("../../../internal/admin/dashboard/index.html")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,9 +4,9 @@ package roles
 import (
 	"slices"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // IsMaster reports whether an instance in this state has the role of master.

@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // batch is the reports of one request. Its starts share a commit, and so do the ends of its workflows. A report counts

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/profiler/folder"
 	"github.com/interlok-ha/interlok-ha/profiler/franz"
 	"github.com/interlok-ha/interlok-ha/profiler/natshook"

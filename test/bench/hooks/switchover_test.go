@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/test/bench/internal/rig"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )

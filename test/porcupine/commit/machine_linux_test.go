@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // exitLate is the exit code of an instance whose work did not return in time. A freeze or a busy machine causes it.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // skippedPull is part of a log line. A new master normally pulls missing records from its peers. If it already has all

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/examples/orders/shop"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // keptLines is how many of an instance's last log lines are kept. They are printed if the demo fails.

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // The state directory of the host's former name is judged as the user of the service would find it, not as root does.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 func TestPrefixFilterSelectsWholeLinesByTheirRawKeys(t *testing.T) {

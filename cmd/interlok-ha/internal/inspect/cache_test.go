@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 func TestWords(t *testing.T) {

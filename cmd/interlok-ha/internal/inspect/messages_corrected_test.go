@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 func TestCorrectedRetryListsTheCompletedEffectsOfOpenParts(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // changesAtOnce is how many messages are changed in parallel, so that they share commits.

@@ -6,7 +6,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/escape"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // Clock is the layout of the time in the lines of a stream.

@@ -3,7 +3,7 @@ package screen
 import (
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 func TestAgesAndSizesHaveAFittingUnit(t *testing.T) {

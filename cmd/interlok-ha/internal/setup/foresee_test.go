@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 func settingsWith(t *testing.T, pairs ...string) *config.Settings {

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"log"
 
-	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // A tool reads the status and the cache of an instance through its socket.

@@ -39,7 +39,7 @@ func TestProblemsInTheAlerts(t *testing.T) {
 		branches += indent + p.Meaning + indent + p.Remedy
 		keyword = "else if"
 	}
-	generated(t, "../packaging/alerts.yml", "description: >-", indent+"{{- end }}", branches)
+	generated(t, "../../packaging/alerts.yml", "description: >-", indent+"{{- end }}", branches)
 }
 
 // describeProblems returns the description of Status.Problems in openapi.json.

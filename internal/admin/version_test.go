@@ -185,7 +185,7 @@ func TestPythonAndJavaHaveTheValuesOfPackageRelease(t *testing.T) {
 		"python/src/interlok_ha/_version.py":                 "\n%s = %#v\n",
 		"java/src/com/adaptris/failover/plugin/Release.java": " %s = %#v;\n",
 	} {
-		source, err := os.ReadFile("../clients/" + file)
+		source, err := os.ReadFile("../../clients/" + file)
 		if err != nil {
 			t.Fatal(err)
 		}
