@@ -14,7 +14,7 @@ import (
 
 func protocol(t *testing.T) string {
 	t.Helper()
-	text, err := os.ReadFile("../PROTOCOL.md")
+	text, err := os.ReadFile("../docs/dev/PROTOCOL.md")
 	if err != nil {
 		t.Fatal(err)
 	}

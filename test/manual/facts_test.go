@@ -50,7 +50,7 @@ func TestCallsExist(t *testing.T) {
 	call := regexp.MustCompile("(?m)(?:^|[`(]|[$#] )interlok-ha ([a-z-]+)( [a-z-]+)?([^`#\n]*)")
 	globalFlags, instanceFlags, _ := strings.Cut(sections["Global flags"], "**instance flags**")
 	pages, calls := written(t), 0
-	delete(pages, "PROTOCOL.md") // there the program's name begins the labels of derived keys
+	delete(pages, "docs/dev/PROTOCOL.md") // there the program's name begins the labels of derived keys
 	for name, text := range pages {
 		code := strings.Join(append(fenced.FindAllString(text, -1), spans.FindAllString(text, -1)...), "\n")
 		for _, m := range call.FindAllStringSubmatch(code, -1) {
