@@ -8,7 +8,7 @@ from ._connection import exchange, exchange_async, path
 from ._errors import Error
 
 # These have the values of internal/release/release.go.
-VERSION = "0.13.0"
+VERSION = "0.14.0"
 LEVEL = 14
 OLDEST_VERSION = "0.13.0"
 OLDEST_LEVEL = 13

@@ -5,7 +5,7 @@ import java.util.Map;
 /** The rule by which this jar and an instance decide whether they work together. PROTOCOL.md describes it. */
 final class Release {
   // These have the values of internal/release/release.go.
-  static final String VERSION = "0.13.0";
+  static final String VERSION = "0.14.0";
   static final int LEVEL = 14;
   static final String OLDEST_VERSION = "0.13.0";
   static final int OLDEST_LEVEL = 13;
