@@ -245,7 +245,7 @@ func ExampleFence() {
 	// Output:
 	// published 4711
 	// <nil>
-	// profiler: a fenced step was refused: its message has no id
+	// profiler: a step with Fence was refused: its message has no id
 }
 
 func ExampleAlone() {

@@ -12,11 +12,11 @@ import (
 
 // Errors of a step made with [Fence]. Callers can compare them with errors.Is.
 var (
-	ErrNoID  = errors.New("profiler: a fenced step was refused: its message has no id")
-	ErrEnded = errors.New("profiler: a fenced step was refused: the processing of its message has already ended")
+	ErrNoID  = errors.New("profiler: a step with Fence was refused: its message has no id")
+	ErrEnded = errors.New("profiler: a step with Fence was refused: the processing of its message has already ended")
 )
 
-var errFenceWithoutLedger = fmt.Errorf("profiler: a fenced step was refused: %w", errNoLedger)
+var errFenceWithoutLedger = fmt.Errorf("profiler: a step with Fence was refused: %w", errNoLedger)
 
 // Fence ties a step to the master's lease. Its context ends when this instance is no longer sure to be master, when an
 // operator cancels its message, after its [Timeout], and with the step itself; see also [Lease].

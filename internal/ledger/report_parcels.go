@@ -9,7 +9,7 @@ import "slices"
 
 // These are the errors of a parcel that has failed without an error of its own.
 const (
-	parcelRefused   = "its fence was refused"
+	parcelRefused   = "its publish fence was refused"
 	parcelAbandoned = "the message to which it belongs has ended before it"
 )
 

@@ -33,13 +33,13 @@ func (t *Tracker) recordStep(st *admin.Step, isAwaited bool, a *admin.StepsAnswe
 	case m == nil && st.Fence:
 		return nil, apierror.New(admin.KindRefused,
 			fmt.Sprintf("no workflow is open here for the message %.64q", st.ID),
-			"report the start of its workflow before that of a fenced producer")
+			`report the start of its workflow before that of a producer with "fence"`)
 	case m == nil:
 		a.Late++
 		return nil, nil
 	case st.Fence && t.cfg.OnlyPlugins:
 		return nil, apierror.New(admin.KindRefused,
-			"no fence can be recorded for this step, because the failover plugin is disabled",
+			"no publish fence can be recorded for this step, because the failover plugin is disabled",
 			"name failover in com.adaptris.profiler.plugin.factory")
 	}
 

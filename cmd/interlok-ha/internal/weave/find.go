@@ -34,7 +34,7 @@ type Point struct {
 func (p *Point) String() string {
 	fence := ""
 	if p.Fenced {
-		fence = ", fenced"
+		fence = ", with Fence"
 	}
 	return fmt.Sprintf("%s: %s is %s %s%s", p.Pos, p.Func, p.Kind, p.Name, fence)
 }
@@ -256,7 +256,7 @@ func (f *finder) applyDirective(p *Point, words []string, at token.Pos) bool {
 	}
 
 	if p.Fenced && p.Kind != "producer" {
-		f.refuse(at, "%s cannot be woven: only a producer can be fenced; delete the word fence", p.Func)
+		f.refuse(at, "%s cannot be woven: only a producer takes the option Fence; delete the word fence", p.Func)
 		return false
 	}
 	return true

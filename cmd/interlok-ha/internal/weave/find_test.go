@@ -50,7 +50,7 @@ type Producer interface{ Send(context.Context, Msg) (int, error); Retry(context.
 type A struct{}
 func (A) Send(ctx context.Context, m Msg) (int, error) { return 0, nil }
 func (A) Retry(ctx context.Context, m Msg) error { return nil }`, fence: true,
-			want: []string{"A.Send is producer p.A.Send, fenced", "A.Retry is producer p.A.Retry, fenced"}},
+			want: []string{"A.Send is producer p.A.Send, with Fence", "A.Retry is producer p.A.Retry, with Fence"}},
 		{name: "what looks like a service and is none", source: `
 type Service interface{
 	Get(context.Context, string) (Msg, error)
@@ -98,7 +98,7 @@ func Five() error { return nil }
 func Seven(m Msg) error { return nil }
 //profiler:stepson
 func Six(ctx context.Context) {}`,
-			want: []string{"One is service one", "Two is consumer two", "Three is producer three, fenced",
+			want: []string{"One is service one", "Two is consumer two", "Three is producer three, with Fence",
 				"Four is service p.Four", "Five is workflow five", "Seven is producer seven"},
 			warn: []string{"Five has no message with an id: a successor cannot recognise what was done"}},
 		{name: "marked in vain", source: `

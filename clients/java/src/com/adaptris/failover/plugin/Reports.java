@@ -167,7 +167,8 @@ final class Reports {
           r.outbox.started = false;
         }
       } else if (isFinal(a, r)) {
-        Log.rarely("fence " + a.kind(), p.step + " publishes " + r.id + " without a fence, and others may too: " + a);
+        Log.rarely("fence " + a.kind(),
+            p.step + " publishes " + r.id + " without a publish fence, and others may too: " + a);
         return;
       } else {
         retries.pause(a);
