@@ -18,7 +18,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// This file runs the guides' programs for gRPC and RabbitMQ as they are printed.
+// This file runs the example for gRPC, and the guide's program for RabbitMQ as it is printed.
 
 func onlyAtNight(t *testing.T) {
 	t.Helper()
@@ -59,11 +59,13 @@ func throughTakeovers(t *testing.T, service source, round func(n int)) {
 	round(2)
 }
 
-func TestDeliverGuideToGRPC(t *testing.T) {
+func TestDeliverExampleOfGRPC(t *testing.T) {
 	onlyAtNight(t)
-	files := goFiles(t, "hooks.md", 5)
-	server := buildProgram(t, files[0], files[2])
-	client := buildProgram(t, files[3])
+	dir := t.TempDir()
+	build := exec.Command("go", "build", "-C", "../../examples/grpc", "-o", dir, "./...")
+	build.Env = append(os.Environ(), "GOWORK=off")
+	command(t, build)
+	server, client := filepath.Join(dir, "grpc"), filepath.Join(dir, "order")
 
 	address := system.FreeAddr(t)
 	order := func(key, item, want string) string {
@@ -79,14 +81,14 @@ func TestDeliverGuideToGRPC(t *testing.T) {
 		receipt = order("o-27", "kettle", receipt)
 		order("o-27", "lamp", "InvalidArgument")
 		order("", "lamp", "needs the metadata idempotency-key")
-		order("o-28", "piano", "FailedPrecondition desc = the carrier takes no pianos")
+		order("o-28", "anvil", "FailedPrecondition desc = the carrier takes no anvils")
 		order(fmt.Sprint("new-", n), "lamp", "receipt-")
 	})
 }
 
 func TestDeliverGuideToRabbitMQ(t *testing.T) {
 	onlyAtNight(t)
-	program := buildProgram(t, goFiles(t, "hooks.md", 5)[0], goFiles(t, "brokers.md", 3)[2])
+	program := buildProgram(t, goFiles(t, "hooks.md", 3)[0], goFiles(t, "brokers.md", 3)[2])
 	url := startRabbitMQ(t)
 	checkLossyOptions(t, url)
 

@@ -24,10 +24,10 @@ func goFiles(t *testing.T, guide string, n int) (files [][]byte) {
 	return files
 }
 
-// TestGuidePrograms builds the programs of docs/hooks.md and docs/brokers.md together with their common handler. Those
-// for gRPC and RabbitMQ have tests of their own, which also run them.
+// TestGuidePrograms builds the programs of docs/hooks.md and docs/brokers.md together with their common handler. That
+// for RabbitMQ has a test of its own, which also runs it.
 func TestGuidePrograms(t *testing.T) {
-	hooks, brokers := goFiles(t, "hooks.md", 5), goFiles(t, "brokers.md", 3)
+	hooks, brokers := goFiles(t, "hooks.md", 3), goFiles(t, "brokers.md", 3)
 	// Each program is built in a module that requires its imports.
 	programs := []struct {
 		name, module  string

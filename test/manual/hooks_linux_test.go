@@ -1,10 +1,12 @@
 package manual
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -20,6 +22,37 @@ func goCodeUnder(t *testing.T, heading string) string {
 		t.Fatalf("docs/hooks.md has no Go code under %q", heading)
 	}
 	return found[1]
+}
+
+// TestCommandsOfHooks builds the guide's server in a module of its own, and repeats an order after a kill. Then it
+// places an order that is refunded.
+func TestCommandsOfHooks(t *testing.T) {
+	system.Test(t)
+	t.Parallel()
+	runtime.LockOSThread() // the shell dies with the thread that started it
+	defer runtime.UnlockOSThread()
+	sh := newShell(t)
+
+	shipment := regexp.MustCompile(`(?s)_, err = profiler\.Effect.*?}\)\n`)
+	handler := shipment.ReplaceAllLiteralString(goCodeUnder(t, "Write the handler"), goCodeUnder(t, "Refund an order"))
+	sh.must("mkdir shop && cd shop && cat >fulfil.go <<'EOF'\n" + handler + "\nEOF")
+	sh.must("cat >main.go <<'EOF'\n" + strings.Replace(goCodeUnder(t, "HTTP"), ":8080", sh.address, 1) + "EOF")
+	// In a workspace, Go can use the packages that it has already compiled for this clone.
+	sh.must(fmt.Sprintf("go mod init example.com/shop && go work init . %q && go build -o shop .", Root(t)))
+
+	const start = `interlok-ha dev -- sh -c 'echo $$ >shop.pid; exec ./shop' >>dev.log 2>&1 &`
+	commands := blocks(t, "hooks.md", "Run it")
+	sh.must(start)
+	sh.must(strings.ReplaceAll(commands[1].text, "127.0.0.1:8080", sh.address))
+	sh.console(commands[2].text)
+
+	sh.must("kill -9 $(cat shop.pid); wait; " + start)
+	defer sh.run("kill $!; wait")
+	sh.console(commands[3].text)
+
+	sh.console("$ order o-18 anvil\nthe carrier takes no anvils")
+	sh.console("$ grep -oE '(charging|shipping|refunding) [a-z]+' dev.log\n" +
+		"charging kettle\nshipping kettle\ncharging anvil\nrefunding receipt")
 }
 
 // runTestOfTheGuide runs the guide's test with the given handler, and returns its output.
@@ -48,7 +81,7 @@ func TestCommandsOfHooksFailOnlyForTheWrongHandler(t *testing.T) {
 		t.Errorf("the right handler ends with %v, want a pass without warnings:\n%s", err, out)
 	}
 
-	charge := regexp.MustCompile(`(?s)receipt, err = profiler\.Effect.*?}\)\n`)
+	charge := regexp.MustCompile(`(?s)receipt, err := profiler\.Effect.*?}\)\n`)
 	wrong := charge.ReplaceAllLiteralString(right, goCodeUnder(t, "Rehearse a takeover"))
 	if out, err := runTestOfTheGuide(t, wrong); err == nil || !strings.Contains(out, `"shipping kettle for "`) {
 		t.Errorf("the wrong handler ends with %v, want a failure that shows the empty receipt:\n%s", err, out)
