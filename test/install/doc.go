@@ -1,3 +1,3 @@
-// Package install does what a new user does: runs the README's example as it is
-// written, gets the adapters with `go get`, and builds and installs the packages.
+// Package install does what a new user does. It gets the program with `go install` and the libraries with `go get`,
+// builds and installs the packages, and runs the README's examples with them.
 package install

@@ -12,8 +12,39 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
+
+// TestReadmeWithoutAClone gets the program with `go install` and the library with `go get`, and runs the README's
+// handler and its three machines with them.
+func TestReadmeWithoutAClone(t *testing.T) {
+	system.Test(t)
+	if !lab.Full() {
+		t.Skip("it compiles the whole program again, and needs -full")
+	}
+	const module = "github.com/interlok-ha/interlok-ha"
+	fromClone(t)
+	dir := t.TempDir()
+	t.Setenv("GOBIN", dir)
+	t.Setenv("XDG_RUNTIME_DIR", filepath.Join(dir, "run"))
+	command(t, dir, "go", "install", module+"/cmd/interlok-ha@latest")
+
+	write(t, filepath.Join(dir, "main.go"), read(t, "../../examples/delivered/main.go"), 0o600)
+	command(t, dir, "go", "mod", "init", "example.com/delivered")
+	command(t, dir, "go", "get", module)
+	command(t, dir, "go", "build", ".")
+
+	t.Run("handler", func(t *testing.T) {
+		dev, log := exec.Command("./interlok-ha", "dev", "--", "./delivered"), filepath.Join(dir, "dev.log")
+		dev.Dir = dir
+		startLogged(t, dev, log)
+		lab.Wait(t, "the order is done", time.Minute, func() bool {
+			return strings.Contains(read(t, log), "o-17 has ended; error: <nil>")
+		})
+	})
+	example(t, dir)
+}
 
 // example runs the README's example of three machines in dir, with the interlok-ha that is there. Each machine has a
 // folder, a name and a port of its own, and they meet on lo.
