@@ -20,12 +20,12 @@ func shipping(t *testing.T) (*lab.Cluster, *lab.Instance) {
 		t.Skip("needs -browser, and chromium")
 	}
 	c := lab.New(t, withAPI(t, "failover.delay=200", "failover.retries=15")...)
-	program := filepath.Join(t.TempDir(), "delivered")
-	build := exec.Command("go", "build", "-o", program, "../../examples/delivered")
+	program := filepath.Join(t.TempDir(), "shipping")
+	build := exec.Command("go", "build", "-o", program, "./testdata/shipping")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	a := c.Run(lab.Run{Name: "a", Command: []string{program, "o-17"}})
+	a := c.Run(lab.Run{Name: "a", Command: []string{program}})
 	a.WaitState(admin.StateMaster, soon)
 	a.WaitLog("shipping o-17", 1, soon)
 	return c, a

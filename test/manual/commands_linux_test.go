@@ -2,6 +2,7 @@ package manual
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -26,7 +27,7 @@ func TestCommands(t *testing.T) {
 	sh := newShell(t)
 	// A workspace stands in for the clone, so that the test writes nothing there.
 	sh.must(fmt.Sprintf("go mod init example.com/clone && go work init . %q", Root(t)))
-	sh.follow("tutorial.md", "Write a service", "Start a cluster")
+	sh.follow("tutorial.md", "Write a service", "Rehearse a takeover", "Start a cluster")
 
 	// The guides are written for one instance on each machine, and begin on the master a.
 	sh.must(`export INTERLOK_HA_SOCKET=$(find "$XDG_RUNTIME_DIR" -name a.sock)`)
@@ -41,6 +42,21 @@ func TestCommands(t *testing.T) {
 
 	sh.must("interlok-ha switchover --to a && unset INTERLOK_HA_SOCKET")
 	sh.follow("tutorial.md", "Place an order", "Kill the master", "Inspect the cache", "Clean up")
+}
+
+// If the first instance exits, the tutorial's loop ends and prints the log.
+func TestTutorialShowsWhyAStartFails(t *testing.T) {
+	const standIns = `sleep() { wait; }
+		interlok-ha() { [ $1 = run ] && echo "the cause" >&2; return 1; }
+		`
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+
+	cmd := exec.CommandContext(ctx, "bash", "-c", standIns+blocks(t, "tutorial.md", "Start a cluster")[0].text)
+	cmd.Dir = t.TempDir()
+	if got, err := cmd.Output(); err != nil || string(got) != "the cause\n" {
+		t.Errorf("the block printed %q, with the error %v; want the log of a", got, err)
+	}
 }
 
 type block struct{ language, text string }
@@ -156,7 +172,7 @@ func (s *shell) follow(page string, titles ...string) {
 }
 
 // looks matches the commands that change nothing. A reader repeats them until the cluster has got that far.
-var looks = regexp.MustCompile(`^(cat|interlok-ha (status|history|cache (ls|in-flight)|messages (ls|show)))\b`)
+var looks = regexp.MustCompile(`^(cat|(\./)?interlok-ha (status|history|cache (ls|in-flight)|messages (ls|show)))\b`)
 
 // console runs each line that begins with "$ ". It must succeed, and print the lines below it, if there are any.
 func (s *shell) console(text string) {
