@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/simtest"
-	"github.com/interlok-ha/interlok-ha/election/position"
+	"github.com/interlok-ha/interlok-ha/internal/position"
+	"github.com/interlok-ha/interlok-ha/internal/simtest"
 )
 
 // Spec is one place for an instance: each start of it is a new instance.
