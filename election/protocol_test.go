@@ -57,7 +57,7 @@ func TestRulesComplete(t *testing.T) {
 		if m[1] != strconv.Itoa(i+1) || !strings.EqualFold(strings.ReplaceAll(name, "-", ""), rule[1]) {
 			t.Errorf("R%s is %q, but rule %d is Rule%s", m[1], name, i+1, rule[1])
 		}
-		scenario, err := os.ReadFile("electiontest/testdata/ablations/" + name + ".txt")
+		scenario, err := os.ReadFile("internal/electiontest/testdata/ablations/" + name + ".txt")
 		if err != nil {
 			t.Error(err)
 		} else if want := "# Rule \"" + name + "\": " + rule[2] + "."; !strings.HasPrefix(string(scenario), want) {

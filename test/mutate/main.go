@@ -48,7 +48,7 @@ var areas = map[string]area{
 	},
 	"election": {
 		files:  []string{"election/*.go"},
-		suites: []string{"election", "election/electiontest", "internal/position/positiontest"},
+		suites: []string{"election", "election/internal/electiontest", "internal/position/positiontest"},
 	},
 	"cache": {
 		files:  []string{"cache/*.go"},
