@@ -12,7 +12,7 @@
 // instance's heartbeats and the database's answers. Its outputs are database requests and synthetic
 // heartbeats, which make the witness look like one more instance.
 //
-// [Store] is the interface for a database. Package witnesstest tests whether an implementation is safe.
+// [Store] is the interface for a database. The packages etcd, mysql and postgres implement it.
 package witness
 
 import "context"

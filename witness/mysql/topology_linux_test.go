@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/witnesstest"
 	"github.com/interlok-ha/interlok-ha/test/system"
 	"github.com/interlok-ha/interlok-ha/witness"
-	"github.com/interlok-ha/interlok-ha/witness/witnesstest"
 )
 
 func mustRead(t *testing.T, s *Store) witness.State {

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/witnesstest"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/machine"
-	"github.com/interlok-ha/interlok-ha/witness/witnesstest"
 )
 
 var recordInto = flag.String("record", "", "the folder for a new recording; record.sh sets this")
