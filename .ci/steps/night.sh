@@ -17,7 +17,7 @@ step_sim() {
 
 # Random schedules of the cache, and random programs of hooks. The step test runs fewer of both.
 step_cachemodel() {
-	go test -count=1 -timeout=6h ./cache/cachetest -run 'TestModel$' \
+	go test -count=1 -timeout=6h ./internal/cachetest -run 'TestModel$' \
 		-schedules="$(day_night 150 100000)" -seed="$FIRST_SEED"
 }
 step_hooksmodel() {

@@ -52,7 +52,7 @@ var areas = map[string]area{
 	},
 	"cache": {
 		files:  []string{"cache/*.go"},
-		suites: []string{"cache", "cache/cachetest", "mirror"},
+		suites: []string{"cache", "internal/cachetest", "mirror"},
 	},
 	"diagnosis": {
 		files: []string{

@@ -88,7 +88,7 @@ func playFullHistory(t *testing.T, seed uint64) map[string]int {
 
 func (h *fullHistory) failf(format string, a ...any) {
 	h.t.Helper()
-	h.t.Fatalf("%s\nreplay: go test ./cache/cachetest -run TestModel/full -schedules 1 -seed %d",
+	h.t.Fatalf("%s\nreplay: go test ./internal/cachetest -run TestModel/full -schedules 1 -seed %d",
 		fmt.Sprintf(format, a...), h.seed)
 }
 

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
 // within reports whether ok becomes true before the limit, in simulated time.
@@ -251,8 +250,9 @@ type countedConn struct {
 }
 
 func (c countedConn) Write(b []byte) (int, error) {
+	const frameHeaderSize = 9
 	if hello, ok := bytes.CutPrefix(b, []byte("ILHC")); ok {
-		c.counter.byMode[hello[frame.HeaderSize+1]].Add(1)
+		c.counter.byMode[hello[frameHeaderSize+1]].Add(1)
 	}
 	return c.Conn.Write(b)
 }
