@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/instance/internal/profile"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/apierror"
 )
 
 // profileFlushTimeout is how long a request for the profile waits for the latest events. A slow plugin can delay them.

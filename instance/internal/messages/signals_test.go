@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
+	"github.com/interlok-ha/interlok-ha/internal/runs"
 )
 
 func TestTimelineMarksIgnoredSignals(t *testing.T) {

@@ -1,4 +1,4 @@
-// Package apierror builds the errors that the parts of an instance return to the API.
+// Package apierror builds the errors that the parts of an instance and the engine of workflows return to the API.
 package apierror
 
 import (
