@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/instance/enginetest"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
@@ -25,7 +24,7 @@ type Config struct {
 
 // Engine is the real engine as a test sees it.
 type Engine struct {
-	*enginetest.Engine
+	*loneMaster
 	cfg     Config
 	replays *replays // It is nil without Config.Replay.
 	waits   waits
@@ -33,12 +32,12 @@ type Engine struct {
 
 // Open returns an engine without runs. The caller has to close it.
 func Open(cfg Config) (*Engine, error) {
-	inner, err := enginetest.Open()
+	inner, err := openLoneMaster()
 	if err != nil {
 		return nil, err
 	}
 
-	e := &Engine{Engine: inner, cfg: cfg}
+	e := &Engine{loneMaster: inner, cfg: cfg}
 	if cfg.Replay {
 		e.replays = newReplays(cfg.ComparesArguments)
 	}
@@ -55,7 +54,7 @@ func (e *Engine) Work(ctx context.Context, w flowapi.Work, send func(flowapi.Tas
 		f.SkipMissed = false
 	}
 
-	return e.Engine.Work(ctx, w, func(t flowapi.Task) error {
+	return e.loneMaster.Work(ctx, w, func(t flowapi.Task) error {
 		if e.replays != nil && t.Type == flowapi.TaskRun {
 			e.replays.begin(t)
 		}
@@ -68,7 +67,7 @@ func (e *Engine) Work(ctx context.Context, w flowapi.Work, send func(flowapi.Tas
 func (e *Engine) Report(ctx context.Context, r flowapi.Report) (flowapi.Answer, error) {
 	if r.Op == flowapi.OpFail && strings.HasSuffix(r.Error, "has called runtime.Goexit") {
 		why := cmp.Or(r.Step, "the workflow") + " has ended its goroutine, as t.Fatal does"
-		_, err := e.Engine.Report(ctx, flowapi.Report{Op: flowapi.OpGiveUp, Attempt: r.Attempt, Error: why})
+		_, err := e.loneMaster.Report(ctx, flowapi.Report{Op: flowapi.OpGiveUp, Attempt: r.Attempt, Error: why})
 		return flowapi.Answer{}, err
 	}
 
@@ -76,10 +75,10 @@ func (e *Engine) Report(ctx context.Context, r flowapi.Report) (flowapi.Answer, 
 		return flowapi.Answer{}, nil
 	}
 
-	answer, err := e.Engine.Report(ctx, r)
+	answer, err := e.loneMaster.Report(ctx, r)
 	mustSleep := err == nil && r.Op == flowapi.OpSleep && !answer.Proceed
 	if mustSleep && e.skipInPlace(r) {
-		return e.Engine.Report(ctx, r)
+		return e.loneMaster.Report(ctx, r)
 	}
 	return answer, err
 }

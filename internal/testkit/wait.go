@@ -97,7 +97,7 @@ func (all *waits) exceedsLimit(w *wait) error {
 // Wait skips time until the run has ended.
 func (e *Engine) Wait(ctx context.Context, r flowapi.Run) (flowapi.Outcome, error) {
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < minSkippingWait {
-		return e.Engine.Wait(ctx, r)
+		return e.loneMaster.Wait(ctx, r)
 	}
 
 	w := e.waits.begin(r)
@@ -107,7 +107,7 @@ func (e *Engine) Wait(ctx context.Context, r flowapi.Run) (flowapi.Outcome, erro
 		// The run can end at any moment until all runs are at rest, and no time must be skipped after its end.
 		_, busy, stuck := e.Skip(0)
 		if !e.Unfinished(r) {
-			return e.Engine.Wait(ctx, r)
+			return e.loneMaster.Wait(ctx, r)
 		}
 		if err := e.waits.exceedsLimit(w); err != nil {
 			return flowapi.Outcome{}, err

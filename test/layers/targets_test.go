@@ -16,12 +16,14 @@ import (
 func TestTheInstanceGivesEachPartItsTarget(t *testing.T) {
 	files := token.NewFileSet()
 	needsTarget := map[string]bool{}
-	inspectSources(t, files, "../../instance/internal/*/*.go", func(file *ast.File, node ast.Node) {
+	noteConfig := func(file *ast.File, node ast.Node) {
 		if spec, ok := node.(*ast.TypeSpec); ok && strings.HasSuffix(spec.Name.Name, "Config") {
 			fields, ok := spec.Type.(*ast.StructType)
 			needsTarget[file.Name.Name+"."+spec.Name.Name] = ok && slices.ContainsFunc(fields.Fields.List, isTarget)
 		}
-	})
+	}
+	inspectSources(t, files, "../../instance/internal/*/*.go", noteConfig)
+	inspectSources(t, files, "../../internal/runs/*.go", noteConfig)
 
 	checked := 0
 	inspectSources(t, files, "../../instance/*.go", func(_ *ast.File, node ast.Node) {

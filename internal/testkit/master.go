@@ -1,6 +1,4 @@
-// Package enginetest opens the engine of workflows in memory. It is for the test kits, which cannot import the parts
-// of an instance, and may change in any release.
-package enginetest
+package testkit
 
 import (
 	"errors"
@@ -12,14 +10,14 @@ import (
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// Engine is the engine of a master that has no peers, sockets or files.
-type Engine struct {
+// loneMaster runs the engine on a cache that has no peers, sockets or files.
+type loneMaster struct {
 	runs.Skipping
 	cache *cache.Cache
 }
 
-// Open returns an engine whose term has begun.
-func Open() (*Engine, error) {
+// openLoneMaster returns a master whose term has begun.
+func openLoneMaster() (*loneMaster, error) {
 	began := time.Now()
 	c, err := cache.Open(cache.Config{
 		Cluster:     "test",
@@ -40,7 +38,7 @@ func Open() (*Engine, error) {
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
-	return &Engine{e.OpenSkipping(), c}, nil
+	return &loneMaster{e.OpenSkipping(), c}, nil
 }
 
 func engineOn(c *cache.Cache) (*runs.Engine, error) {
@@ -61,7 +59,7 @@ func engineOn(c *cache.Cache) (*runs.Engine, error) {
 }
 
 // Close ends the term, and drops all runs.
-func (e *Engine) Close() error {
-	e.End()
-	return e.cache.Close()
+func (m *loneMaster) Close() error {
+	m.End()
+	return m.cache.Close()
 }
