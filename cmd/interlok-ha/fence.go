@@ -14,8 +14,8 @@ func (a *app) fenceCmd() *cobra.Command {
 		Short: "Declare that the machine of the previous master is off",
 		Long: `Declare that the machine of the previous master is off, when
 failover.fence.command cannot find that out. Run it on the master that waits for
-the fence, which then starts its work. If the machine is in fact running, both
-may write to a shared disk and destroy its file system.`,
+that command, which then starts its work. If the machine is in fact running,
+both may write to a shared disk and destroy its file system.`,
 		Args: cobra.MatchAll(cobra.ExactArgs(1), func(cmd *cobra.Command, args []string) error {
 			if args[0] == "" {
 				return cli.UsageError("NAME is empty",
@@ -26,7 +26,7 @@ may write to a shared disk and destroy its file system.`,
 	}, func(cmd *cobra.Command, c *admin.Client) (admin.Status, string, error) {
 		name := cmd.Flags().Arg(0)
 		s, err := c.ConfirmFence(cmd.Context(), name)
-		return s, "no longer waits for the fence of " + name, err
+		return s, "no longer waits for the fence command against " + name, err
 	})
 
 	cmd := &cobra.Command{Use: "fence", Short: "Confirm by hand that the previous master is off"}

@@ -34,14 +34,14 @@ go test does not run vet on such code.
 
 The program reports to the instance that runs it as its COMMAND, and runs as if
 it had no hooks without one. In a workflow, a producer begins only when its
-start is committed. Outside a workflow it runs at once, unless it is fenced:
-then it is a message of its own.`,
+start is committed. Outside a workflow it runs at once. With the word fence, it
+has the option profiler.Fence, and is then a message of its own.`,
 		Example: `  interlok-ha weave go build -o my-service ./cmd/my-service
   interlok-ha weave --show go test ./...`,
 		Args: weaveArgs,
 	}
 
-	cmd.Flags().BoolVar(&fence, "fence", false, "fence every producer")
+	cmd.Flags().BoolVar(&fence, "fence", false, "give every producer the option profiler.Fence")
 	cmd.Flags().BoolVar(&show, "show", false, "list on standard error where hooks were added, and which id each uses")
 	cmd.Flags().SetInterspersed(false)
 

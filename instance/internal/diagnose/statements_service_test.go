@@ -279,7 +279,7 @@ func TestEachDetailExplainsOnlyItsOwnReason(t *testing.T) {
 		{heartbeat.ReasonDisk, func(f *Facts) { f.DiskFault = "no space" }, "no space"},
 		{command, func(f *Facts) { f.Work = &admin.Workload{State: "stopping"} }, "takes nothing new"},
 		{command, func(f *Facts) { f.StartFailure = "no licence" }, "no licence"},
-		{starting, func(f *Facts) { f.Fencing = true }, "is fenced"},
+		{starting, func(f *Facts) { f.Fencing = true }, "the fence command has succeeded"},
 		{starting, withUnit, "all units yet, or no health check has passed"},
 		{starting, declaring(admin.DeclaredStarting, "no broker"), "no broker"},
 		{starting, declaring("", "no broker"), "has not called interlok-ha wait"},

@@ -85,15 +85,15 @@ func (f *Fence) Confirm(name string) error {
 	// Nothing waits for this name, so explain why.
 	switch master := roles.Followed(v).Name; {
 	case len(others) > 0:
-		return apierror.New(admin.KindRefused, "this master does not wait for the fence of "+name,
-			"it waits for that of "+strings.Join(others, ", "))
+		return apierror.New(admin.KindRefused, "this master waits for no fence command against "+name,
+			"it waits for the one against "+strings.Join(others, ", "))
 	case master == name && !roles.IsMaster(v.State):
-		return apierror.New(admin.KindRefused, name+" is still master, so nobody waits for its fence",
+		return apierror.New(admin.KindRefused, name+" is still master, so no fence command runs against it",
 			f.cfg.Target.Sprintf("see what `%s` says there", shell.Interlok("status")))
 	case master != "" && !roles.IsMaster(v.State):
-		return apierror.New(admin.KindRefused, "only the master waits for a fence", "confirm it on "+master)
+		return apierror.New(admin.KindRefused, "only the master waits for a fence command", "confirm it on "+master)
 	default:
-		return apierror.New(admin.KindRefused, "this instance waits for no fence",
+		return apierror.New(admin.KindRefused, "this instance waits for no fence command",
 			"confirm it on the next master, once its status has the problem fence")
 	}
 }

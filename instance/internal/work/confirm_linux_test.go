@@ -55,14 +55,14 @@ func TestConfirm(t *testing.T) {
 			t.Fatalf("confirmation of %s: %v, want %q", name, err, want)
 		}
 	}
-	refuses("a", "waits for no fence")
+	refuses("a", "this instance waits for no fence command")
 	f.Open(3, func(epoch uint64) { opened <- epoch })
 	defer f.Close()
 	async.Poll(t.Context(), time.Millisecond, func() bool {
 		why, _ := f.Failure()
 		return why != ""
 	})
-	refuses("c", "does not wait for the fence of c")
+	refuses("c", "waits for no fence command against c")
 	refuses("a", "a is not off")
 	silent.Store(true)
 	if err := f.Confirm("a"); err != nil {
@@ -72,5 +72,5 @@ func TestConfirm(t *testing.T) {
 	if got := <-recorded; got != "fence of b by failover.fence.command" || len(recorded) > 0 {
 		t.Errorf("the history has %q, and %d more", got, len(recorded))
 	}
-	refuses("a", "waits for no fence")
+	refuses("a", "this instance waits for no fence command")
 }
