@@ -118,7 +118,7 @@ func TestReference(t *testing.T) {
 		page += Row(m[3], Code(m[1]), m[2])
 	}
 	page += "\n## Types\n\nFields in bold are required in a request, and always present in an answer.\n"
-	comments := fieldComments(t, "admin")
+	comments := fieldComments(t, "internal/admin")
 	for _, name := range []string{"Step", "Problem"} {
 		s := api.Components.Schemas[name]
 		page += "\n### " + name + "\n" + Header("field", "type", "meaning")
