@@ -109,10 +109,7 @@ func (x *ehcache) takeFactory(parent *element, name string) *element {
 		lines = append(lines, strings.Join(strings.Fields(item), " "))
 	}
 
-	props, err := parseProperties([]byte(strings.Join(lines, "\n")))
-	if err != nil {
-		x.faultIn(e, "properties", complain("write name=value with commas between them", "%v", err))
-	}
+	props := parseProperties(strings.Join(lines, "\n"))
 
 	e.attrs = make(map[string]string)
 	for _, p := range props {

@@ -76,9 +76,9 @@ func readSecret(name string, user int, instead string) (string, *Fault) {
 	if bad := ownedByAnother(name, info, user); bad != nil {
 		return "", bad
 	}
-	text, err := decodeText(b)
+	text, err := fileText(b)
 	if err != nil {
-		return "", complain("save it as text in UTF-8", "%s has NUL bytes or is UTF-16", name)
+		return "", complain(saveAsUTF8, "%s has NUL bytes or is UTF-16", name)
 	}
 	return text, nil
 }

@@ -150,7 +150,7 @@ func TestFileNotReadable(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	src.File = "utf16.properties"
-	if _, err := Load(src); err == nil || err.Error() != "utf16.properties: not a properties text (it has NUL bytes or is UTF-16); save it as text in UTF-8" {
+	if _, err := Load(src); err == nil || err.Error() != "utf16.properties: the file has NUL bytes or is UTF-16; save it as text in UTF-8" {
 		t.Errorf("got %v", err)
 	}
 	src.File = "dir/b.properties"
@@ -169,7 +169,7 @@ func TestFileIsNoText(t *testing.T) {
 		"sub/adp-profiler.properties": "\xfe\xff\x00a",
 	})
 	for file, want := range map[string]string{
-		"nul.properties":  "nul.properties: not a properties text (it has NUL bytes or is UTF-16); save it as text in UTF-8",
+		"nul.properties":  "nul.properties: the file has NUL bytes or is UTF-16; save it as text in UTF-8",
 		"long.properties": "long.properties: longer than 1 MiB; name a properties text",
 	} {
 		src := source("failover.multicast.port=1")

@@ -1,25 +1,30 @@
 package config
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
-
-	"golang.org/x/text/encoding/charmap"
 )
 
-var errNotText = errors.New("not a properties text (it has NUL bytes or is UTF-16)")
+var errNotText = errors.New("the file has NUL bytes or is UTF-16")
+
+// saveAsUTF8 is the remedy for a file that cannot be read as text.
+const saveAsUTF8 = "save it as text in UTF-8"
 
 // property is one entry of a properties file: a key with its value and line, or a line with a syntax error.
 type property struct {
 	key, value string
 	line       int
 	bad        *Fault
+
+	// undecodable is set if the value depends on the file's encoding, and that is not UTF-8. It counts only for our own
+	// keys, because Interlok reads the other keys of the same file as ISO-8859-1.
+	undecodable *Fault
 }
 
 // Patterns for the syntax of java.util.Properties. A backslash makes the next character an ordinary one. A
@@ -31,14 +36,12 @@ var (
 	escaped      = regexp.MustCompile(`(?:\\u[[:xdigit:]]{4})+|\\.`)
 )
 
-// parseProperties reads Java .properties text in UTF-8, with or without a byte order mark, or else in
-// ISO-8859-1. It does not expand ${…}. It returns all keys in the order of the lines, repeated ones included.
-func parseProperties(b []byte) (props []property, err error) {
-	text, err := decodeText(b)
-	if err != nil {
-		return nil, err
-	}
+// parseProperties reads Java .properties text in UTF-8. It does not expand ${…}. It returns all keys in the order of
+// the lines, repeated ones included.
+func parseProperties(text string) (props []property) {
 	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
+	foreignLine := 1 + slices.IndexFunc(strings.Split(text, "\n"), func(s string) bool { return !utf8.ValidString(s) })
+
 	line, counted := 1, 0
 	for _, at := range logicalLine.FindAllStringSubmatchIndex(text, -1) {
 		line, counted = line+strings.Count(text[counted:at[0]], "\n"), at[0]
@@ -55,9 +58,15 @@ func parseProperties(b []byte) (props []property, err error) {
 		if m[1] == "" {
 			p.bad = complain("write KEY=VALUE, or # before a comment", "the line has no key")
 		}
+
+		// In a file of another encoding, even a value that is valid UTF-8 may stand for other letters.
+		if foreignLine > 0 && strings.ContainsFunc(m[2], isNotASCII) {
+			p.undecodable = complain("convert the file to UTF-8, for example with iconv -f ISO-8859-1 -t UTF-8",
+				"the value has characters other than ASCII, but line %d of the file is not UTF-8", foreignLine)
+		}
 		props = append(props, p)
 	}
-	return props, nil
+	return props
 }
 
 // unescape replaces escapes such as \t and \u00e4 in a key or a value. Two \u escapes in a row can stand for
@@ -83,14 +92,13 @@ func unescape(text string) (plain string, bad *Fault) {
 	return plain, bad
 }
 
-func decodeText(b []byte) (string, error) {
-	if bytes.HasPrefix(b, []byte("\xfe\xff")) || bytes.HasPrefix(b, []byte("\xff\xfe")) || bytes.IndexByte(b, 0) >= 0 {
+func isNotASCII(r rune) bool { return r >= utf8.RuneSelf }
+
+// fileText returns the content of a file without its byte order mark. Bytes that are not UTF-8 stay as they are, so
+// that they are harmless in a comment.
+func fileText(b []byte) (string, error) {
+	if slices.Contains(b, 0) {
 		return "", errNotText
 	}
-	b = bytes.TrimPrefix(b, []byte("\xef\xbb\xbf"))
-	if utf8.Valid(b) {
-		return string(b), nil
-	}
-	b, err := charmap.ISO8859_1.NewDecoder().Bytes(b)
-	return string(b), err
+	return strings.TrimPrefix(string(b), "\ufeff"), nil
 }

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"errors"
 	"fmt"
 	"reflect"
 	"strings"
@@ -37,15 +36,9 @@ func TestProperties(t *testing.T) {
 		{"no key", "=1\n:2\na=3", "[1 !] [2 !] [3 a=3]"},
 		{"repeated", "a=1\na=2", "[1 a=1] [2 a=2]"},
 		{"not expanded", "a=${b}${\nb=${a}", "[1 a=${b}${] [2 b=${a}]"},
-		{"byte order mark", "\xef\xbb\xbfa=1", "[1 a=1]"},
 		{"UTF-8", "a=ä", "[1 a=ä]"},
-		{"ISO-8859-1", "a=\xe4", "[1 a=ä]"},
 	} {
-		props, err := parseProperties([]byte(tt.text))
-		if err != nil {
-			t.Errorf("%s: %v", tt.name, err)
-			continue
-		}
+		props := parseProperties(tt.text)
 		var got []string
 		for _, p := range props {
 			if p.bad != nil {
@@ -60,18 +53,41 @@ func TestProperties(t *testing.T) {
 	}
 }
 
-func TestPropertiesRefused(t *testing.T) {
-	for _, tt := range []struct {
-		text string
-		want error
-	}{
-		{"\xff\xfea\x00=\x001\x00", errNotText},
-		{"\xfe\xff\x00a", errNotText},
-		{"a=\x00", errNotText},
+func TestSettingsAreUTF8(t *testing.T) {
+	const (
+		cause  = "the value has characters other than ASCII, but line %d of the file is not UTF-8"
+		remedy = "; convert the file to UTF-8, for example with iconv -f ISO-8859-1 -t UTF-8"
+	)
+	refusal := func(line int) string {
+		return "b.properties:2: failover.name: " + fmt.Sprintf(cause, line) + remedy
+	}
+
+	// want is the instance's name, or the error.
+	for _, tt := range []struct{ name, text, want string }{
+		{"UTF-8", "failover.name=Zoë", "Zoë"},
+		{"byte order mark", "\ufefffailover.name=Zoë", "Zoë"},
+		{"Latin-1 in a comment", "# B\xfcro\nfailover.name=a", "a"},
+		{"Latin-1 in a key of Interlok", "adapterConfigUrl=file:///b\xfcro.xml\nfailover.name=a", "a"},
+		{"an escape beside Latin-1", "# B\xfcro\nfailover.name=Zo\\u00eb", "Zoë"},
+		{"Latin-1 in a value", "\nfailover.name=Zo\xeb", refusal(2)},
+		{"Latin-1 in a continued value", "\rfailover.name=Z\\\r o\xeb", refusal(3)},
+		{"UTF-8 beside Latin-1", "# B\xfcro\nfailover.name=Zoë", refusal(1)},
 	} {
-		if _, err := parseProperties([]byte(tt.text)); !errors.Is(err, tt.want) {
-			t.Errorf("%.10q: got %v, want %v", tt.text, err, tt.want)
-		}
+		t.Run(tt.name, func(t *testing.T) {
+			in(t, map[string]string{"b.properties": tt.text})
+			src := source()
+			src.File = "b.properties"
+
+			var got string
+			if s, err := Load(src); err != nil {
+				got = err.Error()
+			} else {
+				got = s.Name
+			}
+			if got != tt.want {
+				t.Errorf("the result is %q, want %q", got, tt.want)
+			}
+		})
 	}
 }
 
@@ -95,10 +111,7 @@ func TestPropertiesAsLibrary(t *testing.T) {
 		if err != nil {
 			t.Fatalf("the library refuses %q: %v", text, err)
 		}
-		props, err := parseProperties([]byte(text))
-		if err != nil {
-			t.Fatalf("%q: %v", text, err)
-		}
+		props := parseProperties(text)
 		got, natural := map[string]string{}, strings.Split(text, "\n")
 		for _, p := range props {
 			if p.bad != nil {
@@ -125,10 +138,7 @@ func FuzzProperties(f *testing.F) {
 	}
 	l := newLoader(Source{})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		props, err := parseProperties(b)
-		if err != nil {
-			return
-		}
+		props := parseProperties(string(b))
 		lines, size := 1+strings.Count(string(b), "\n")+strings.Count(string(b), "\r"), 0
 		last := 0
 		for _, p := range props {
@@ -145,7 +155,7 @@ func FuzzProperties(f *testing.F) {
 				}
 			}
 		}
-		if size > 3*len(b) { // ISO-8859-1 doubles a byte; a bad rune is three
+		if size > 3*len(b) { // a bad rune has three bytes
 			t.Fatalf("%d bytes of text became %d", len(b), size)
 		}
 	})

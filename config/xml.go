@@ -4,13 +4,11 @@ import (
 	"encoding/xml"
 	"errors"
 	"io"
-	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
 	"golang.org/x/text/encoding/htmlindex"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 )
 
 // element is an XML element with its attributes and child elements.
@@ -18,47 +16,56 @@ type element struct {
 	name     string
 	attrs    map[string]string
 	children []*element
-	tag      string // start tag as written in the file
-	line     int    // line on which the start tag ends
+	line     int      // the line on which the start tag begins
+	tag      []string // the lines of the file that the start tag covers
 }
 
 // lineOf returns the line number at which name appears in the element's start tag.
 func (e *element) lineOf(name string) string {
-	after := e.tag[max(0, strings.LastIndex(e.tag, name)):]
-	return strconv.Itoa(e.line - strings.Count(after, "\n"))
+	for i := len(e.tag) - 1; i > 0; i-- {
+		if strings.Contains(e.tag[i], name) {
+			return strconv.Itoa(e.line + i)
+		}
+	}
+	return strconv.Itoa(e.line)
 }
 
 // parseXML returns the top-level elements of an XML text, or an error and its line number. It ignores
 // namespaces and DTDs, so it never expands a declared entity or opens an external file.
 func parseXML(b []byte) (roots []*element, line int, bad *Fault) {
-	text, bad := decodeXML(b)
-	if bad != nil {
-		return nil, 1, bad
+	if slices.Contains(b, 0) {
+		return nil, 1, complain(saveAsUTF8, "%v", errNotText)
 	}
 
+	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(b))
+	lines := strings.Split(text, "\n")
 	d := xml.NewDecoder(strings.NewReader(text))
-	// decodeXML has already converted the text to UTF-8.
-	d.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil }
+	d.CharsetReader = func(encoding string, r io.Reader) (io.Reader, error) {
+		if !strings.HasPrefix(strings.TrimSpace(text), "<?xml") {
+			return r, nil // After the byte order mark of UTF-8, a declared encoding does not count.
+		}
+		return readerFor(encoding, r)
+	}
 
 	open := []*element{{}}
 	for {
+		firstLine, _ := d.InputPos()
 		token, err := d.Token()
 		line, _ := d.InputPos()
 		if errors.Is(err, io.EOF) {
 			return open[0].children, line, nil
 		}
 		if err != nil {
-			return nil, line, complain("correct the XML", "%v", err)
+			return nil, line, complain(remedyForXML(err), "%v", err)
 		}
 
 		switch t := token.(type) {
 		case xml.StartElement:
-			tag := text[:d.InputOffset()]
 			e := &element{
 				name:  t.Name.Local,
 				attrs: make(map[string]string),
-				tag:   tag[strings.LastIndexByte(tag, '<'):],
-				line:  line,
+				line:  firstLine,
+				tag:   lines[min(firstLine-1, len(lines)):min(line, len(lines))],
 			}
 			for _, a := range t.Attr {
 				if a.Name.Space != "" || a.Name.Local == "xmlns" {
@@ -80,28 +87,28 @@ func parseXML(b []byte) (roots []*element, line int, bad *Fault) {
 	}
 }
 
-var declaredEncoding = regexp.MustCompile(`^\s*<\?xml\s[^>]*?\bencoding\s*=\s*["']([^"']*)["']`)
+var errEncoding = errors.New("the file cannot be read in this encoding")
 
-// decodeXML converts an XML text to UTF-8 with LF at the ends of lines. A byte order mark overrides the
-// encoding that the text declares.
-func decodeXML(b []byte) (string, *Fault) {
-	// Without a declared encoding the text stays as it is, and the XML parser reports bytes that are not UTF-8.
-	var decoder transform.Transformer = transform.Nop
-	if m := declaredEncoding.FindSubmatch(b[:min(len(b), 1000)]); m != nil {
-		// Java accepts these spellings too.
-		name := strings.NewReplacer("_", "-", "latin-", "latin").Replace(strings.ToLower(string(m[1])))
-		e, err := htmlindex.Get(name)
-		if err != nil {
-			return "", complain("save it as text in UTF-8", "the encoding %s is not known here", quote(name))
-		}
-		if e != unicode.UTF8 { // the decoder for UTF-8 would replace wrong bytes by U+FFFD
-			decoder = e.NewDecoder()
-		}
-	}
-
-	b, _, err := transform.Bytes(unicode.BOMOverride(decoder), b)
+// readerFor converts a text from the encoding that its XML declaration names to UTF-8.
+func readerFor(encoding string, r io.Reader) (io.Reader, error) {
+	e, err := htmlindex.Get(encoding)
 	if err != nil {
-		return "", complain("save it as text in UTF-8", "%v", err)
+		return nil, errEncoding
 	}
-	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(b)), nil
+
+	switch name, _ := htmlindex.Name(e); name {
+	case "utf-8": // The parser reports wrong bytes, whereas a decoder would replace them.
+		return r, nil
+	case "utf-16le", "utf-16be": // The declaration is wrong, because it was readable as ASCII.
+		return nil, errEncoding
+	}
+	return e.NewDecoder().Reader(r), nil
+}
+
+// remedyForXML returns the remedy for an error of the XML parser.
+func remedyForXML(err error) string {
+	if errors.Is(err, errEncoding) || strings.HasSuffix(err.Error(), "invalid UTF-8") {
+		return saveAsUTF8 + `, and declare encoding="UTF-8" or none`
+	}
+	return "correct the XML"
 }

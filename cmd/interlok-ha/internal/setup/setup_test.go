@@ -26,12 +26,14 @@ func TestToken(t *testing.T) {
 		}
 	}
 	wrapped := "The token:\r\n  '" + token[:40] + "\r\n>  " + token[40:61] + " \r\n" + token[61:] + "'\r\nnext\r\n"
-	for _, input := range []string{wrapped, "\xff\xfe" + strings.Join(strings.Split(wrapped, ""), "\x00")} {
-		for _, prompt := range []func(string){nil, typed} {
-			got, err := ReadToken(strings.NewReader(input), prompt, shell.Target{})
-			if err != nil || !reflect.DeepEqual(got, p) {
-				t.Errorf("ReadToken(%q) = %+v, %v, want %+v", input, got, err, p)
-			}
+	inUTF16 := "\xff\xfe" + strings.Join(strings.Split(wrapped, ""), "\x00") + "\x00"
+	for _, tt := range []struct {
+		input  string
+		prompt func(string)
+	}{{wrapped, nil}, {wrapped, typed}, {inUTF16, nil}} {
+		got, err := ReadToken(strings.NewReader(tt.input), tt.prompt, shell.Target{})
+		if err != nil || !reflect.DeepEqual(got, p) {
+			t.Errorf("ReadToken(%q) = %+v, %v, want %+v", tt.input, got, err, p)
 		}
 	}
 }

@@ -10,6 +10,9 @@ import (
 	"regexp"
 	"strings"
 
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -39,14 +42,19 @@ func (p Plan) Token() string {
 func ReadToken(r io.Reader, prompt func(text string), target shell.Target) (Plan, error) {
 	hint := target.Sprintf("copy the whole token; %s, without flags, prints it again where init ran",
 		shell.Interlok("init"))
-	lines := bufio.NewScanner(io.LimitReader(r, maxInput))
+
+	r = io.LimitReader(r, maxInput)
+	if prompt == nil { // PowerShell writes files in UTF-16.
+		r = transform.NewReader(r, unicode.BOMOverride(transform.Nop))
+	}
+	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, maxInput)
 	next := func(question string) (string, bool) {
 		if prompt != nil {
 			prompt(question)
 		}
 		more := lines.Scan()
-		line := strings.ReplaceAll(lines.Text(), "\x00", "") // PowerShell writes files in UTF-16
+		line := lines.Text()
 		return line, more && (prompt == nil || strings.TrimSpace(line) != "")
 	}
 
