@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
 // noFollow is a set of flags for opening files in the state directory safely. The open fails on a symbolic
@@ -32,21 +34,23 @@ func lockDir(name string, wait time.Duration) (*os.File, error) {
 	}
 	deadline := time.Now().Add(wait)
 	for {
-		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		if err == nil {
+		isBusy, err := smallfile.TryLock(f)
+		if err != nil {
+			_ = f.Close()
+			return nil, fmt.Errorf("cannot lock the state directory: %w", err)
+		}
+		if !isBusy {
 			return f, nil
 		}
+
 		b, _ := io.ReadAll(io.NewSectionReader(f, 0, 32))
 		pid, _ := strconv.Atoi(strings.TrimSpace(string(b)))
 		// The lock file contains the pid of its owner. If the owner is dead, its helper process may still
 		// hold the lock while it kills the workload. In that case, wait for the lock.
 		dying := pid > 0 && errors.Is(unix.Kill(pid, 0), unix.ESRCH)
-		if !errors.Is(err, unix.EWOULDBLOCK) || !dying || time.Now().After(deadline) {
+		if !dying || time.Now().After(deadline) {
 			_ = f.Close()
-			if errors.Is(err, unix.EWOULDBLOCK) {
-				return nil, fmt.Errorf("%w (pid %d)", ErrRunning, pid)
-			}
-			return nil, fmt.Errorf("cannot lock the state directory: %w", err)
+			return nil, fmt.Errorf("%w (pid %d)", ErrRunning, pid)
 		}
 		time.Sleep(10 * time.Millisecond) // flock(2) cannot wait with a time limit
 	}

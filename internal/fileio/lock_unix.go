@@ -7,6 +7,8 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
 // Lock tries to open and lock a file. It returns an error if another process holds the lock. A file that
@@ -15,8 +17,8 @@ func Lock(name string) (f *os.File, err error) {
 	if f, err = os.OpenFile(name, os.O_RDWR|os.O_CREATE|unix.O_NOFOLLOW, 0o600); err != nil {
 		return nil, nil
 	}
-	if err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); !errors.Is(err, unix.EWOULDBLOCK) {
-		return f, nil
+	if isBusy, _ := smallfile.TryLock(f); isBusy { // A file system without locks is no error either.
+		return nil, errors.Join(unix.EWOULDBLOCK, f.Close())
 	}
-	return nil, errors.Join(err, f.Close())
+	return f, nil
 }

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"runtime"
-	"syscall"
+
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
 // Intercept is called in place of each sync, unless it is nil. With it a test delays the sync, makes it fail, or
@@ -30,25 +30,6 @@ func Sync(name string) error {
 	return errors.Join(Do(f, (*os.File).Sync), f.Close())
 }
 
-// SyncDir flushes a directory to the disk, so that its file names survive a power cut. It does nothing on systems that
-// cannot sync a directory.
-func SyncDir(name string) error {
-	if runtime.GOOS == "windows" {
-		return nil
-	}
-
-	dir, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = dir.Close() }()
-
-	if err := dir.Sync(); !errors.Is(err, syscall.EINVAL) && !errors.Is(err, errors.ErrUnsupported) {
-		return err
-	}
-	return nil
-}
-
 // MakeDir creates a directory and its missing parents, and syncs them so that they survive a power cut.
 func MakeDir(name string) error {
 	name = filepath.Clean(name)
@@ -63,5 +44,5 @@ func MakeDir(name string) error {
 	if err := os.MkdirAll(name, 0o700); err != nil { // unlike Mkdir, it accepts that another process was quicker
 		return err
 	}
-	return SyncDir(parent)
+	return smallfile.SyncDir(parent)
 }

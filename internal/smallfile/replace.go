@@ -13,20 +13,35 @@ import (
 // ReplaceWith gives a file the content that fill writes. After a crash the file has either the old content or the new,
 // and once ReplaceWith has returned nil it has the new. Only its owner may read the file, unless fill changes its mode.
 func ReplaceWith(name string, fill func(*os.File) error) error {
-	dir := filepath.Dir(name)
-	part, err := os.CreateTemp(dir, "."+filepath.Base(name)+".*.new")
+	if err := swapIn(name, func(part *os.File) error { return cmp.Or(fill(part), part.Sync()) }); err != nil {
+		return err
+	}
+	return SyncDir(filepath.Dir(name))
+}
+
+// ReplaceUnsynced is like [Replace], but does not wait for the disk. A reader sees either the old content or the new,
+// but a power cut may leave the file empty.
+func ReplaceUnsynced(name, text string) error {
+	return swapIn(name, func(part *os.File) error {
+		_, err := part.WriteString(text)
+		return err
+	})
+}
+
+// swapIn fills a temporary file beside the named one, and then renames it.
+func swapIn(name string, fill func(*os.File) error) error {
+	part, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".*.new")
 	if err != nil {
 		return err
 	}
 
-	if err = cmp.Or(fill(part), part.Sync(), part.Close()); err == nil {
+	if err = cmp.Or(fill(part), part.Close()); err == nil {
 		err = os.Rename(part.Name(), name)
 	}
 	if err != nil {
 		_ = os.Remove(part.Name())
-		return err
 	}
-	return SyncDir(dir)
+	return err
 }
 
 // Replace is [ReplaceWith] for a file that only its owner may read.
@@ -60,6 +75,7 @@ func MakePublicDir(dir string) error {
 }
 
 // SyncDir makes the names in a directory survive a power cut. It does nothing where a directory cannot be synced.
+// Given a regular file, it syncs that file's content in the same way.
 func SyncDir(name string) error {
 	if runtime.GOOS == "windows" {
 		return nil

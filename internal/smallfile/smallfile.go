@@ -1,5 +1,6 @@
 // Package smallfile reads files that are named in a setting. If a setting names a pipe or a huge file by
-// mistake, Read returns an error, and neither blocks nor fills the memory.
+// mistake, Read returns an error, and neither blocks nor fills the memory. The package also replaces files
+// atomically, syncs directories and locks files, for the whole product.
 package smallfile
 
 import (

@@ -3,11 +3,12 @@
 package statedir
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
 // IsInUse reports whether an instance has locked a state directory.
@@ -17,5 +18,5 @@ func IsInUse(stateDir string) bool {
 		return false
 	}
 	defer func() { _ = f.Close() }()
-	return errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK)
+	return smallfile.IsLocked(f)
 }

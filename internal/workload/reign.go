@@ -2,12 +2,11 @@ package workload
 
 import (
 	"encoding/hex"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
 // Reign describes the master's current term. COMMAND receives the fields as environment variables. If a field
@@ -70,16 +69,8 @@ func setEpoch(environ []string, epoch uint64) {
 // WriteTokenFile writes token and a newline to the file at path, which only its owner may read. The file
 // is replaced in one step, so that a reader sees the old token or the new one, and never a part.
 func WriteTokenFile(path, token string) error {
-	tmp, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*") // CreateTemp gives the file mode 0600
-	if err != nil {
-		return fmt.Errorf("cannot write token file: %w", err)
-	}
-	_, err = tmp.WriteString(token + "\n")
-	if err = errors.Join(err, tmp.Close()); err == nil {
-		err = os.Rename(tmp.Name(), path)
-	}
-	if err != nil {
-		_ = os.Remove(tmp.Name())
+	// A takeover waits for this file, so it must not wait for the disk.
+	if err := smallfile.ReplaceUnsynced(path, token+"\n"); err != nil {
 		return fmt.Errorf("cannot write token file %s: %w", path, err)
 	}
 	return nil

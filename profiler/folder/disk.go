@@ -4,8 +4,9 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"runtime"
 	"syscall"
+
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
 // disk has the calls whose order decides what a power cut leaves. Tests interrupt them, and pretend mounts.
@@ -24,18 +25,7 @@ func (localDisk) mkdir(path string) error { return os.Mkdir(path, 0o777) }
 
 // sync writes a file or a folder to the disk, where the system can do that. Some network file systems cannot sync a
 // folder, and Windows syncs only what is open for writing.
-func (localDisk) sync(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-
-	if err := f.Sync(); !isUnsupported(err) && runtime.GOOS != "windows" {
-		return err
-	}
-	return nil
-}
+func (localDisk) sync(path string) error { return smallfile.SyncDir(path) }
 
 // isUnsupported reports whether the kernel or the file system lacks the operation that has returned err.
 func isUnsupported(err error) bool {
