@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
-	"strconv"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 )
@@ -78,33 +77,26 @@ func ParseCheckpoint(stored []byte) (*Checkpoint, error) {
 	return p, nil
 }
 
-// encode returns the checkpoint's JSON, at a fraction of the cost of json.Marshal. Each write of a message with parts
-// calls it.
+// encode returns the checkpoint's JSON.
 func (p *Checkpoint) encode() []byte {
-	name, _ := json.Marshal(p.Name) // A string can always be encoded.
-	b := make([]byte, 0, 100+len(name)+32*len(p.Open))
-	b = append(append(b, `{"name":`...), name...)
-	b = strconv.AppendUint(append(b, `,"last":`...), p.Last, 10)
-	b = strconv.AppendUint(append(b, `,"sum":`...), p.Sum, 10)
-
-	b = append(b, `,"open":[`...)
-	for i, part := range p.Open {
-		if i > 0 {
-			b = append(b, ',')
+	open := make([][]uint64, len(p.Open))
+	for i := range p.Open {
+		open[i] = p.Open[i][:]
+		if open[i][2] == 0 {
+			open[i] = open[i][:2]
 		}
-		b = strconv.AppendUint(append(b, '['), part.Number(), 10)
-		b = strconv.AppendUint(append(b, ','), part.Digest(), 10)
-		if released := part[2]; released != 0 {
-			b = strconv.AppendUint(append(b, ','), released, 10)
-		}
-		b = append(b, ']')
 	}
 
-	b = strconv.AppendUint(append(b, `],"repeated":`...), p.Repeated, 10)
-	if p.Ended {
-		b = append(b, `,"ended":true`...)
-	}
-	return append(b, '}')
+	// A text and numbers can always be encoded.
+	b, _ := json.Marshal(struct {
+		Name     string     `json:"name"`
+		Last     uint64     `json:"last"`
+		Sum      uint64     `json:"sum"`
+		Open     [][]uint64 `json:"open"`
+		Repeated uint64     `json:"repeated"`
+		Ended    bool       `json:"ended,omitempty"`
+	}{p.Name, p.Last, p.Sum, open, p.Repeated, p.Ended})
+	return b
 }
 
 // Find returns the position of a part in Open.

@@ -128,7 +128,7 @@ var lines = map[string]*Call{
 	"source\t2\treading\t\"feeds\"\t\"file:///f\"\t\"\"\t\"0\"\t0\teyJyZW1lZHkiOiIiLCJ3YWl0aW5nIjoxMn0=": {
 		Op: OpSource, Delivery: 2, Mode: Reading, Workflow: "feeds", Brokers: "file:///f", Count: 12,
 	},
-	"begin\t7\tordered\t\"orders\"\t\"o\\u000917\"\t\"fp\"\t\"17\"\t0\t": {
+	"begin\t7\tordered\t\"orders\"\t\"o\\t17\"\t\"fp\"\t\"17\"\t0\t": {
 		Op: OpBegin, Delivery: 7, Mode: Ordered, Workflow: "orders", Message: "o\t17", Fingerprint: "fp", Stamp: "17",
 	},
 	"effect-end\t7\tcompleted\t\"ship\"\t\"\"\t\"\"\t\"\"\t600\tWzFd": {

@@ -22,7 +22,7 @@ func TestEachOperationKeepsItsFields(t *testing.T) {
 		`step|7|producer|"send"|"3"|""|""|0|`,
 		`step-end|7|failed|""|"3"|"no"|""|600|`,
 		`begin|7|once|` + quoted(1024) + `|` + quoted(1024) + `|"east"|"17"|0|{"rememberMs":9000}`,
-		`begin|7|again|"orders"|"o-1"|""|""|0|{"rememberMs":0,"attempts":0,"repeats":true,"payload":"b2s="}`,
+		`begin|7|again|"orders"|"o-1"|""|""|0|{"rememberMs":0,"repeats":true,"payload":"b2s="}`,
 		`publish|7||` + quoted(1024) + `|"3"|"east"|` + quoted(1024) + `|0|"digest"`,
 		`publish|7|begun|"ship"|"3"|""|""|0|`,
 		`publish-end|7|failed|""|"3"|"no"|"p-1"|600|`,

@@ -1,46 +1,28 @@
 package report
 
-import "encoding/json"
+import (
+	"bytes"
+	"encoding/json"
+)
 
 // Quote appends s to b as a JSON string. Bytes that are not valid UTF-8 become U+FFFD.
 func Quote(b []byte, s string) []byte {
-	b = append(b, '"')
-	for _, r := range s {
-		switch {
-		case r == '"' || r == '\\':
-			b = append(b, '\\', byte(r))
-		case r < ' ':
-			b = append(b, '\\', 'u', '0', '0', "0123456789abcdef"[r>>4], "0123456789abcdef"[r&15])
-		case r < 0x80:
-			b = append(b, byte(r))
-		default:
-			b = append(b, string(r)...)
-		}
+	if s == "" { // Most fields of a line are empty.
+		return append(b, `""`...)
 	}
-	return append(b, '"')
+
+	quoted, _ := json.Marshal(s) // A string can always be encoded.
+	return append(b, quoted...)
 }
 
-// Unquote decodes a JSON string. Most have no escapes, and need no decoder.
+// Unquote decodes a JSON string.
 func Unquote(field []byte) (_ string, ok bool) {
-	last := len(field) - 1
-	if last <= 0 || field[0] != '"' || field[last] != '"' {
-		return "", false
-	}
-
-	if !needsDecoder(field[1:last]) {
-		return string(field[1:last]), true
+	if string(field) == `""` {
+		return "", true
 	}
 
 	var text string
-	err := json.Unmarshal(field, &text)
-	return text, err == nil
-}
-
-func needsDecoder(text []byte) bool {
-	for _, c := range text {
-		if c < ' ' || c == '"' || c == '\\' {
-			return true
-		}
-	}
-	return false
+	isString := bytes.HasPrefix(field, []byte(`"`)) // Unmarshal would also accept null.
+	ok = isString && json.Unmarshal(field, &text) == nil
+	return text, ok
 }
