@@ -13,7 +13,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
-	"github.com/interlok-ha/interlok-ha/internal/escape"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 func (a *app) waitCmd() *cobra.Command {
@@ -65,7 +65,7 @@ wait returns, or after it fails, works at the same time as the master.`,
 		}
 
 		for _, k := range slices.Sorted(maps.Keys(env)) {
-			line := "export " + k + "=" + escape.ShellWord(env[k]) + "\n"
+			line := "export " + k + "=" + shell.SingleQuoted(env[k]) + "\n"
 			if _, err := io.WriteString(a.stdout, line); err != nil {
 				return err
 			}

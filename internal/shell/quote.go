@@ -18,7 +18,7 @@ func Quote(text string) string {
 		return text
 	}
 	if escape.Text(text, "") == text {
-		return escape.ShellWord(text)
+		return SingleQuoted(text)
 	}
 
 	// A quote is written in octal too, so that even a shell without the notation $'...' reads only one word.
@@ -32,6 +32,10 @@ func Quote(text string) string {
 	}
 	return string(word) + "'"
 }
+
+// SingleQuoted returns a word that every POSIX shell reads as the text. It is for output that a shell evaluates, and
+// may have control characters.
+func SingleQuoted(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
 // Words returns the texts as words of the shell, separated by spaces.
 func Words(texts ...string) string { return strings.TrimPrefix(Command{}.Then("", texts...).tail, " ") }

@@ -11,3 +11,10 @@ func TestWordsCanBeCopiedFromATerminal(t *testing.T) {
 		t.Errorf("operand = %s, want %s", got, want)
 	}
 }
+
+func TestWordsKeepTheirTextInAShell(t *testing.T) {
+	const want = `m-1 'a b' 'it'\''s' '' '$x' 'é' $'a\012\047\377'`
+	if got := Words("m-1", "a b", "it's", "", "$x", "é", "a\n'\xff"); got != want {
+		t.Errorf("words = %s, want %s", got, want)
+	}
+}

@@ -15,7 +15,7 @@ import (
 
 // HealthConfig describes the health check of the workload.
 type HealthConfig struct {
-	// Command is the health command and its arguments, as returned by [SplitCommand]. Exit status 0
+	// Command is the health command and its arguments. Exit status 0
 	// means healthy.
 	Command []string
 	// Env is the whole environment of the command.

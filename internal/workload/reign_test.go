@@ -62,30 +62,3 @@ func TestWriteTokenFile(t *testing.T) {
 		t.Errorf("left behind: %v", entries)
 	}
 }
-
-func TestSplitCommand(t *testing.T) {
-	for _, tt := range []struct {
-		text string
-		want []string
-		ok   bool
-	}{
-		{"", nil, true},
-		{" \t ", nil, true},
-		{"/bin/check  -x 1", []string{"/bin/check", "-x", "1"}, true},
-		{`a 'b c' "d e"`, []string{"a", "b c", "d e"}, true},
-		{`a '' ""`, []string{"a", "", ""}, true},
-		{`--x='b "c"'d`, []string{`--x=b "c"d`}, true},
-		{`C:\bin\check \'x'`, []string{`C:\bin\check`, `\x`}, true},
-		{`echo $(id) ; rm *`, []string{"echo", "$(id)", ";", "rm", "*"}, true},
-		{`a 'b`, nil, false},
-		{`a "b'`, nil, false},
-		{"a\x00b", nil, false},
-	} {
-		t.Run(tt.text, func(t *testing.T) {
-			got, err := SplitCommand(tt.text)
-			if !slices.Equal(got, tt.want) || (err == nil) != tt.ok {
-				t.Errorf("%q, %v; want %q, ok %v", got, err, tt.want, tt.ok)
-			}
-		})
-	}
-}

@@ -91,16 +91,6 @@ func rawKey(text, encoding string) string {
 	return raw
 }
 
-// shellWord quotes a key so that a shell reads it as one word.
-func shellWord(key string) string {
-	quoted := strconv.Quote(key)
-	inside := quoted[1 : len(quoted)-1]
-	if inside == key {
-		return escape.ShellWord(key)
-	}
-	return "$'" + strings.ReplaceAll(inside, "'", `\'`) + "'"
-}
-
 func (in *Inspector) cacheGetCmd() *cobra.Command {
 	var orphan, payload bool
 	cmd := in.cacheCommand(&cobra.Command{

@@ -59,7 +59,7 @@ func TestFileIsReadWithoutAnInstance(t *testing.T) {
 	for _, tt := range []struct{ format, args, stdout, stderr string }{
 		{"table", "ls --prefix o-", `^KEY.*\no-1 +cancelled .*\no-2 +in-flight .*\n$`, "152 entries, 1 in flight"},
 		{"table", "in-flight", `^KEY.*\no-2 .*\n$`, "as of "},
-		{"table", "ls --after stock/007 --limit 2", `^KEY.*\nstock/008 .*\nstock/009 .*\n$`, "--after 'stock/009'"},
+		{"table", "ls --after stock/007 --limit 2", `^KEY.*\nstock/008 .*\nstock/009 .*\n$`, "--after stock/009,"},
 		{"table", "get stock/012", `^12$`, `^$`},
 		{"json", "ls", `"next": "stock/097"`, "^100 shown.*--all\n$"},
 		{"json", "ls --limit 100", `"next": "stock/097"`, `^$`},

@@ -19,6 +19,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -275,7 +276,7 @@ func (i *importer) keyIfUnchanged(ctx context.Context, s *cache.Salvaged) (strin
 // entry is written only if its key is absent, and an entry that existed before is replaced or removed only if the
 // cluster has not changed it since.
 func (i *importer) restore(ctx context.Context, s cache.Salvaged) error {
-	place := "key " + shellWord(s.Key)
+	place := "key " + shell.Quote(s.Key)
 	name := s.Cache
 	if i.targetCache != "" { // that the entry existed in the file's cache says nothing about another cache
 		name = i.targetCache

@@ -20,14 +20,6 @@ func TestWords(t *testing.T) {
 		}
 	}
 	for in, want := range map[string]string{
-		"m-1": "'m-1'", "a b": "'a b'", "it's": `'it'\''s'`, "": "''", "$x": "'$x'", "a\n'\xff": `$'a\n\'\xff'`,
-		"é": "'é'", `a"\`: `$'a\"\\'`,
-	} {
-		if got := shellWord(in); got != want {
-			t.Errorf("shellWord(%q) = %s, want %s", in, got, want)
-		}
-	}
-	for in, want := range map[string]string{
 		"": "", "a": "a\n", "a\n\tb\n": "a\n\tb\n", "\x1b[2J": `\u001b[2J` + "\n", "\xff\x00": `\xff\u0000` + "\n",
 		"a\r\n": `a\u000d` + "\n", "é\ufffd": "é\ufffd\n", `a\b"`: `a\b"` + "\n",
 	} {

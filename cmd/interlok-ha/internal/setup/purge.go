@@ -102,7 +102,7 @@ func (l *Leave) purgeState() error {
 		l.result.Changed = append(l.result.Changed, dir)
 	}
 	if len(kept) > 0 {
-		addSentence(&l.result.Notes, "these files stay in %s, because they are no state: %s", dir, Quote(kept...))
+		addSentence(&l.result.Notes, "these files stay in %s, because they are no state: %s", dir, shell.Words(kept...))
 	}
 
 	if l.Settings.Shown(keyStateDir).Origin != "default" {

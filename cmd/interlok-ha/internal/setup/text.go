@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/config"
-	"github.com/interlok-ha/interlok-ha/internal/escape"
 )
 
 // sections has the groups of settings in the file that init or join writes, in their order, each with its comment. Any
@@ -68,27 +67,21 @@ func settingsText(settings map[string]string) string {
 	return b.String()
 }
 
+// plainWord matches the words that need no quotes in the line of [argsLine].
 var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-
-// Quote joins words for a shell.
-func Quote(words ...string) string { return quote(words, escape.ShellWord) }
-
-// quote joins words, and passes those with special characters through inQuotes.
-func quote(words []string, inQuotes func(string) string) string {
-	quoted := slices.Clone(words)
-	for i, word := range words {
-		if !plainWord.MatchString(word) {
-			quoted[i] = inQuotes(word)
-		}
-	}
-	return strings.Join(quoted, " ")
-}
 
 // argsLine returns the line of /etc/default/interlok-ha for a command. systemd unquotes it twice: when it reads the
 // file, and when it splits $ARGS into words, where a backslash counts within single quotes too.
 func argsLine(command []string) string {
 	escapes := strings.NewReplacer(`\`, `\\`, `'`, `\'`)
-	words := quote(command, func(word string) string { return "'" + escapes.Replace(word) + "'" })
+	quoted := slices.Clone(command)
+	for i, word := range command {
+		if !plainWord.MatchString(word) {
+			quoted[i] = "'" + escapes.Replace(word) + "'"
+		}
+	}
+
+	words := strings.Join(quoted, " ")
 	return `ARGS="-- ` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "`", "\\`", `$`, `\$`).Replace(words) + `"`
 }
 
