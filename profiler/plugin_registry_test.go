@@ -9,6 +9,8 @@ import (
 )
 
 func TestRegistry(t *testing.T) {
+	profiler.RestoreRegistryAfter(t)
+
 	made := new(tape)
 	good := func(cfg profiler.PluginConfig) (profiler.Plugin, error) {
 		if cfg.Name != "test-good" {
