@@ -213,7 +213,7 @@ func TestEhcacheFiles(t *testing.T) {
 		{"Latin-1 in a comment", wrap("<!-- B\xfcro -->"), "", ""},
 		{"not UTF-8", wrap("<cache name='\xe4'/>"), "ehcache.xml:2: XML syntax error on line 2: invalid UTF-8", ""},
 		{"said to be UTF-8", "<?xml version='1.0' encoding='UTF-8'?>" + wrap(fmt.Sprintf(listener, "hostName=b\xfcro")), "ehcache.xml:2: XML syntax error on line 2: invalid UTF-8", ""},
-		{"unknown encoding", "<?xml version='1.0' encoding='EBCDIC'?>" + wrap(""), `"EBCDIC": the file cannot be read`, ""},
+		{"unknown encoding", "<?xml version='1.0' encoding='EBCDIC'?>", `"EBCDIC": the file cannot be read`, ""},
 		{"CR and CR LF", strings.ReplaceAll(wrap("\r\r\n<cache/>"), "\n", "\r\n"), "ehcache.xml:5: name: the name is empty", ""},
 		{"too long", "<!--" + strings.Repeat("x", smallfile.Max) + "-->", "failover.cache.config: read ehcache.xml: longer than 1 MiB", ""},
 

@@ -150,8 +150,9 @@ func TestFileNotReadable(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	src.File = "utf16.properties"
-	if _, err := Load(src); err == nil || err.Error() != "utf16.properties: the file has NUL bytes or is UTF-16; save it as text in UTF-8" {
-		t.Errorf("got %v", err)
+	const want = "utf16.properties: the file has NUL bytes or is UTF-16; save it as text in UTF-8"
+	if _, err := Load(src); err == nil || err.Error() != want {
+		t.Errorf("got %v, want %s", err, want)
 	}
 	src.File = "dir/b.properties"
 	if _, err := Load(src); !errors.Is(err, smallfile.ErrIsDir) {
