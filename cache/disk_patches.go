@@ -196,7 +196,8 @@ func (f *loadedFile) keepUnbuilt(w *unbuiltWrite, rec *oplog.Record, n uint64, c
 	p.unbuilt[indexedKey{rec.Cache, w.record.KeyString()}] = w
 }
 
-// buildUnbuilt stores the unbuilt write of a key in its table, if there is one.
+// buildUnbuilt brings an entry up to date with the patches that the loader has collected for it, if there are any. It
+// joins their pieces into the entry's latest value, and writes that value to the table.
 func (f *loadedFile) buildUnbuilt(key indexedKey) {
 	p := &f.patches
 	w := p.unbuilt[key]

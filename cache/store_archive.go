@@ -69,7 +69,8 @@ func (t *table) segmentToEvict() *entry {
 			if !t.archived.HasPromise(t.workflowOf(e)) {
 				return e
 			}
-			spared.slot, spared.record = e.slot, e.recordNumber
+			spared.slot = e.slot
+			spared.record = e.recordNumber
 		}
 	}
 	return t.entryToEvict()

@@ -115,7 +115,8 @@ func (m *Machine) askLevels(p *heartbeat.Packet) {
 	// A question that came after that time could prolong the wait for ever, so it is asked when the wait is over.
 	isTooLate := m.awaitsLevels() && m.now >= c.waitUntil
 	isDue := q.askedAt == 0 || m.now-q.askedAt >= m.timers.Down
-	if isDue && !isTooLate && !q.isOpen && !q.answer.IsKnown() {
+	needsQuestion := !q.isOpen && !q.answer.IsKnown()
+	if needsQuestion && isDue && !isTooLate {
 		q.isOpen = true
 		q.askedAt = m.now
 		m.emit(Event{Type: EventAskLevels, Peer: p.Instance, Name: p.Name, Addr: p.Cache})

@@ -385,8 +385,10 @@ func TestVoteIsBoundForTheTimeoutOfTheClaimer(t *testing.T) {
 	n := w.node(me, quorum(2))
 	claimer, rival := w.fake(low), w.fake(high)
 	claimer.p.Quorum, rival.p.Quorum, claimer.p.Retries = 2, 2, 9
+
+	// The claimer appears just before the voter's own timeout, so the voter leaves the first claim to it.
 	w.run(down - delay/10)
-	claimer.send(heartbeat.KindHeartbeat) // goes first
+	claimer.send(heartbeat.KindHeartbeat)
 	w.run(delay/10 + 20*time.Millisecond)
 
 	n.clear()
@@ -395,6 +397,7 @@ func TestVoteIsBoundForTheTimeoutOfTheClaimer(t *testing.T) {
 		t.Fatalf("sent %q, want a grant", n.kinds())
 	}
 
+	// After 8.5 s the voter's own timeout is long over, but its promise holds for another half second.
 	w.run(8*delay + delay/2)
 	n.wantState(slave)
 

@@ -33,12 +33,14 @@ func OpenWitness(s *config.Settings) (store witness.Store, err error) {
 	}
 
 	if store, err = witness.Open(s.Election.Witness, name); err != nil {
-		wrong, instead := err.Error(), "write "+schemes.URLs()
+		wrong := err.Error()
+		instead := "write " + schemes.URLs()
 		if errors.Is(err, witness.ErrNoDriver) {
 			instead = schemes.ImportHint()
 		}
 		if unsafe, ok := errors.AsType[schemes.UnsafeError](err); ok {
-			wrong, instead = unsafe.Wrong, unsafe.Instead
+			wrong = unsafe.Wrong
+			instead = unsafe.Instead
 		}
 		return nil, config.Faults{{Place: originOf(s, witnessKey), Key: witnessKey, Wrong: wrong, Instead: instead}}
 	}

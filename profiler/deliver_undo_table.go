@@ -66,7 +66,8 @@ func (t *undoTable) hasMarked() bool {
 func (t *undoTable) failure() (name string, err error) {
 	for n, u := range t.states {
 		if u.err != nil && n.name >= name {
-			name, err = n.name, u.err
+			name = n.name
+			err = u.err
 		}
 	}
 	return name, err

@@ -186,7 +186,7 @@ func TestEffectThatStaysInDoubtIsALooseEnd(t *testing.T) {
 
 func TestProgramWithoutUndoCannotEndWhatOwesOne(t *testing.T) {
 	c := new(memory.Cluster)
-	new(saga).deliver(t, c, "charge -refund?")
+	new(saga).deliver(t, c, "charge -refund?") // The charge succeeds and its undo fails, so the refund is owed.
 	_, l := masterOf(c, true)
 	for _, mode := range []ledger.Mode{ledger.Completed, ledger.Permanent} {
 		s := l.NewSession()

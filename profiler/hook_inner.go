@@ -20,7 +20,8 @@ type postponedEnd struct {
 func (s *Step) enterInner(
 	ctx context.Context, m *message, id string,
 ) (_ context.Context, _ Span, isInner bool, _ error) {
-	prolongs := m.record != nil && m.record.err == nil && s.isWovenIn(ctx) && m.workflow.isWovenIn(m.scope.Context)
+	isRecorded := m.record != nil && m.record.err == nil
+	prolongs := isRecorded && s.isWovenIn(ctx) && m.workflow.isWovenIn(m.scope.Context)
 
 	m.shard.mu.Lock()
 	isInner = !m.ended

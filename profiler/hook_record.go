@@ -61,8 +61,9 @@ func (s *Step) beginRecord(ctx context.Context, id string, payload []byte) (*rec
 		p.warnOfLostRecord(id, err)
 	}
 
+	needsRecord := s.refusesDuplicates() || s.fenced
 	switch {
-	case err != nil && (s.refusesDuplicates() || s.fenced || errors.Is(err, ledger.ErrOldInstance)):
+	case err != nil && (needsRecord || errors.Is(err, ledger.ErrOldInstance)):
 		return nil, s.beginError(id, err)
 	case err != nil:
 		r.err = fmt.Errorf("its message was not recorded: %w", err)

@@ -56,7 +56,8 @@ func (s *Step) messageOf(ctx context.Context, id string) (_ *message, parent uin
 	}
 
 	mayHaveParcel := (s.kind == Producer || s.kind == Service) && !s.stored
-	if around != nil && mayHaveParcel && !around.message.workflow.stored && around.message.isRunning() {
+	isInHook := around != nil && !around.message.workflow.stored
+	if mayHaveParcel && isInHook && around.message.isRunning() {
 		return around.message, around.order
 	}
 	return nil, 0

@@ -183,7 +183,8 @@ func (s *Step) join(ctx context.Context, m *message, parent uint32, id string) (
 	sh.mu.Unlock()
 	p.wakeRun(n, sh.limit)
 
-	if m != nil && (s.nest || s.fenced || s.kind == Workflow) {
+	opensScope := s.nest || s.fenced || s.kind == Workflow
+	if m != nil && opensScope {
 		ctx = &scope{Context: ctx, message: m, order: parent}
 	}
 	return ctx, sp

@@ -15,14 +15,15 @@ type Acknowledger interface {
 	IsAcknowledged(workflow string, written uint64) bool
 }
 
-// AcknowledgeEnded calls [Acknowledger.AcknowledgeEnded], and reports whether the store has that method and has
-// succeeded.
+// AcknowledgeEnded records with one write that an operator has checked all ended messages of a workflow. It returns
+// false if the store has failed, or is no [Acknowledger].
 func (l *Ledger) AcknowledgeEnded(workflow string) bool {
 	store, ok := l.store.(Acknowledger)
 	return ok && store.AcknowledgeEnded(workflow) == nil
 }
 
-// IsAcknowledged calls [Acknowledger.IsAcknowledged]. It returns false if the store lacks that method.
+// IsAcknowledged reports whether an operator has checked an ended message, through [Ledger.AcknowledgeEnded]. written
+// is the number of the message's last write.
 func (l *Ledger) IsAcknowledged(workflow string, written uint64) bool {
 	store, ok := l.store.(Acknowledger)
 	return ok && store.IsAcknowledged(workflow, written)

@@ -371,7 +371,8 @@ func (l *Ledger) failReport(r *reservation, end *Call) {
 	r.noteAttemptFailed()
 
 	isStopping := l.stopsWorkload != nil && l.stopsWorkload()
-	isInterrupted := end.Mode == Interrupted || isStopping || (p.isInherited && p.wasRefused)
+	wasResumeRefused := p.isInherited && p.wasRefused
+	isInterrupted := end.Mode == Interrupted || isStopping || wasResumeRefused
 	if r.Stage() == StageActive {
 		if isInterrupted {
 			return

@@ -107,7 +107,8 @@ func IsUnsettled(steps []Step) bool {
 
 	// Retries do not count in a full list, because it may have dropped calls.
 	for i, s := range steps {
-		if s.Kind == producer && s.Outcome != Completed && (ended >= maxEndedCalls || !wasRetried(steps, i)) {
+		isIncomplete := s.Kind == producer && s.Outcome != Completed
+		if isIncomplete && (ended >= maxEndedCalls || !wasRetried(steps, i)) {
 			return true
 		}
 	}

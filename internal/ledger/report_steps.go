@@ -86,7 +86,8 @@ func (s *Session) publish(r *reservation, c *Call) (Answer, error) {
 func (r *reservation) indexOfStart(c *Call) int {
 	anyParcel := c.Parcel == "" || c.Parcel == r.Key
 	return slices.IndexFunc(r.report.running, func(open run) bool {
-		return open.run == c.Run && open.isProducer() && (anyParcel || open.parcel == c.Parcel)
+		hasParcel := anyParcel || open.parcel == c.Parcel
+		return open.run == c.Run && open.isProducer() && hasParcel
 	})
 }
 

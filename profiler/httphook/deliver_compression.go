@@ -31,7 +31,8 @@ func inflateBody(body []byte, encoding string) ([]byte, error) {
 		plain, err = gzip.NewReader(bytes.NewReader(body))
 	case "deflate":
 		if plain, err = zlib.NewReader(bytes.NewReader(body)); err != nil { // Many servers omit the header of zlib.
-			plain, err = flate.NewReader(bytes.NewReader(body)), nil
+			plain = flate.NewReader(bytes.NewReader(body))
+			err = nil
 		}
 	default:
 		err = errors.ErrUnsupported

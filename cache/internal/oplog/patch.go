@@ -115,7 +115,8 @@ func (p Patch) Apply(into, base Pieces) (Pieces, error) {
 		from := in.number()
 		length := in.number()
 		var inBase bool
-		if into, inBase = base.appendRange(into, from, length); !inBase || length > missing {
+		into, inBase = base.appendRange(into, from, length)
+		if !inBase || length > missing {
 			break
 		}
 		missing -= length

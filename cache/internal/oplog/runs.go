@@ -29,7 +29,8 @@ const (
 // Add notes what the value of record n repeats of old, the value of the record base. q can be nil.
 func (q *RunQueue) Add(n uint64, value []byte, base uint64, old []byte) {
 	isLarge := min(len(value), len(old)) >= minPatchedValue
-	if !isLarge || q == nil || !q.Enabled || len(q.runs)-q.head >= maxQueuedRuns {
+	isEnabled := q != nil && q.Enabled
+	if !isLarge || !isEnabled || len(q.runs)-q.head >= maxQueuedRuns {
 		return
 	}
 

@@ -464,7 +464,12 @@ func (n *node) follows(e election.Event) {
 	if c.toID == e.Peer && c.to != nil {
 		return
 	}
-	c.to, c.toID, c.open, c.took = n.s.nodes[nodeAt(e.Addr)], e.Peer, false, heartbeat.LogPos{}
+
+	// The master has changed, so the stream begins anew.
+	c.to = n.s.nodes[nodeAt(e.Addr)]
+	c.toID = e.Peer
+	c.open = false
+	c.took = heartbeat.LogPos{}
 	n.dial()
 }
 

@@ -55,9 +55,14 @@ func TestKeysThatDifferRightAfterAReloadAreListedWithoutAdvice(t *testing.T) {
 			b: {Keys: []string{"old"}},
 		},
 	}
-	for _, f.JustReloaded = range []bool{true, false} {
-		if c, advice := f.comparison(); len(c.Differing) != 1 || (len(advice) == 0) != f.JustReloaded {
-			t.Errorf("just reloaded %v: the result is %+v with the advice %v", f.JustReloaded, c, advice)
-		}
+
+	f.JustReloaded = true
+	if c, advice := f.comparison(); len(c.Differing) != 1 || len(advice) > 0 {
+		t.Errorf("right after a reload: %+v with the advice %v, want one difference and no advice", c, advice)
+	}
+
+	f.JustReloaded = false
+	if c, advice := f.comparison(); len(c.Differing) != 1 || len(advice) == 0 {
+		t.Errorf("later: %+v with the advice %v, want one difference and advice", c, advice)
 	}
 }

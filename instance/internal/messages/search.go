@@ -46,17 +46,20 @@ func (s *deepSearch) isIn(text string) bool { return strings.Contains(strings.To
 // searches results. lacksErrors says that the text was not found, but that the message's history was dropped.
 func (s *deepSearch) finds(m *mirror.Message) (isFound, lacksErrors bool) {
 	switch {
-	case m.Flow():
+	case m.Flow(): // The idempotency key of a step contains the key of its run.
 		return strings.EqualFold(m.ID, s.run) || runs.PeekJournal(m, s.blocks).HasError(s.isIn), false
 	case !m.Delivered():
 		return false, false
-	case strings.HasPrefix(strings.ToLower(m.ID), s.request):
+	case strings.HasPrefix(strings.ToLower(m.ID), s.request): // The id of an HTTP request begins with its key.
 		return true, false
 	}
 
 	r := m.Record()
-	if isFound = s.findsEffect(&r); isFound || r.EncodedStory == nil {
-		return isFound, false
+	if s.findsEffect(&r) {
+		return true, false
+	}
+	if r.EncodedStory == nil {
+		return false, false
 	}
 
 	story := r.Story()

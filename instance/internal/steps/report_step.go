@@ -48,7 +48,8 @@ func (t *Tracker) recordStep(st *admin.Step, isAwaited bool, a *admin.StepsAnswe
 		m.steps = map[stepName][]*run{}
 	}
 
-	asksToPublish := st.Kind == admin.StepProducer && (isAwaited || st.Fence) && !t.cfg.OnlyPlugins
+	waitsForAnswer := isAwaited || st.Fence
+	asksToPublish := st.Kind == admin.StepProducer && waitsForAnswer && !t.cfg.OnlyPlugins
 	switch {
 	case st.Phase != admin.StepStarted:
 		return nil, t.endStep(m, st)

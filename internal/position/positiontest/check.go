@@ -237,6 +237,8 @@ func (c *checker) configured() bool {
 	return java && len(ours) > 0 || twice
 }
 
+// settled checks a cluster that has come to rest. One instance has to work, if any can. Unless the positions are
+// configured, the slaves have to stand at the positions 1, 2, 3 and so on, without a gap.
 func (c *checker) settled() {
 	c.s.rep.Checked["settle"]++
 	want := min(1, c.candidates())
@@ -249,7 +251,9 @@ func (c *checker) settled() {
 	}
 	var places []int
 	for _, x := range c.s.nodes {
-		if x.up && !x.frozen && !x.working && (x.spec.Java || !x.spec.Witness && !x.disk.Drained) {
+		isSlave := x.up && !x.frozen && !x.working
+		isCandidate := x.spec.Java || (!x.spec.Witness && !x.disk.Drained)
+		if isSlave && isCandidate {
 			places = append(places, x.place())
 		}
 	}

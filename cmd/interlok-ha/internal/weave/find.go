@@ -185,7 +185,8 @@ func (f *finder) addIfStep(file *file, d *ast.FuncDecl) {
 
 	// Outside a workflow, a fenced step is a message of its own. A producer without a context must not become one,
 	// because it may be sending a parcel, of which its workflow's record would then say nothing.
-	p.Fenced = p.Kind == "producer" && (p.Fenced || f.cfg.Fence) && p.ctx >= 0
+	canBeFenced := p.Kind == "producer" && p.ctx >= 0
+	p.Fenced = canBeFenced && (p.Fenced || f.cfg.Fence)
 
 	p.IDOrigin = p.describeID(sig)
 	f.points = append(f.points, p)

@@ -89,22 +89,27 @@ func (r *rewriter) weave(p *Point, step string) {
 	if p.id != "" {
 		id = "func() " + wovenName + ".String { return " + fmt.Sprintf(p.id, params[p.message]) + " }"
 	}
-	outer, inner := "nil", "_"
+	outer := "nil"
+	inner := "_"
 	if p.ctx >= 0 {
-		outer, inner = params[p.ctx], params[p.ctx]
+		outer = params[p.ctx]
+		inner = outer
 	}
 	begin := fmt.Sprintf("%s.Begin(%s, %s)", step, outer, id)
 
-	result, end := "", "nil"
+	result := ""
+	end := "nil"
 	if p.returnsError {
 		last := d.Type.Results.NumFields() - 1
 		result = r.ensureNames(d.Type.Results, "r", last)[last]
 		end = "&" + result
 	}
 
-	refusal, check := "_", ""
+	refusal := "_"
+	check := ""
 	if p.mayBeRefused() {
-		refusal, check = result, " if "+result+" != nil { return };"
+		refusal = result
+		check = " if " + result + " != nil { return };"
 	}
 
 	// Parameters and results are declared in the function's block, so := assigns to them.
