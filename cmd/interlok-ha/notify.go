@@ -17,8 +17,7 @@ const maxReadyDelay = 30 * time.Second
 // the instance has a role. If the election hangs, the status callback blocks, so the watchdog pings stop and
 // systemd notices the hang.
 func (a *app) notifySystemd(ctx context.Context, status func() admin.Status) {
-	socket := a.getenv("NOTIFY_SOCKET")
-	if socket == "" {
+	if a.getenv("NOTIFY_SOCKET") == "" {
 		return
 	}
 
@@ -41,10 +40,7 @@ func (a *app) notifySystemd(ctx context.Context, status func() admin.Status) {
 			text += "\nREADY=1"
 		}
 
-		if c, err := net.Dial("unixgram", socket); err == nil {
-			_, _ = c.Write([]byte(text))
-			_ = c.Close()
-		}
+		a.sendToSystemd(text)
 
 		select {
 		case <-time.After(every):
@@ -69,8 +65,13 @@ func publicRoleText(i admin.Instance) string {
 
 // extendStop requests the given time to stop from systemd, in case TimeoutStopSec= of the unit allows less.
 func (a *app) extendStop(needed time.Duration) {
+	a.sendToSystemd("EXTEND_TIMEOUT_USEC=" + strconv.FormatInt(needed.Microseconds(), 10))
+}
+
+// sendToSystemd sends one notification, if systemd listens.
+func (a *app) sendToSystemd(text string) {
 	if c, err := net.Dial("unixgram", a.getenv("NOTIFY_SOCKET")); err == nil {
-		_, _ = c.Write([]byte("EXTEND_TIMEOUT_USEC=" + strconv.FormatInt(needed.Microseconds(), 10)))
+		_, _ = c.Write([]byte(text))
 		_ = c.Close()
 	}
 }

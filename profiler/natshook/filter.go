@@ -2,7 +2,6 @@ package natshook
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/interlok-ha/interlok-ha/internal/consumer"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // filter contains the subjects that a consumer selects, sorted.
@@ -66,9 +66,9 @@ func (d *durable) compareFilters(actual filter) consumer.Advice {
 		return consumer.Advice{}
 	}
 
-	command := "nats consumer edit " + shellWord(d.stream) + " " + shellWord(d.config.Durable)
+	command := "nats consumer edit " + shell.Words(d.stream, d.config.Durable)
 	for _, subject := range wanted {
-		command += " --filter " + shellWord(subject)
+		command += " --filter " + shell.Quote(subject)
 	}
 	d.log.Warn("natshook: the consumer's filter on the server applies, and differs from the program's",
 		"server", actual, "program", wanted, "command", command)
@@ -90,14 +90,4 @@ func (d *durable) compareFilters(actual filter) consumer.Advice {
 		cause += fmt.Sprintf("; it does not read %v", unread)
 	}
 	return consumer.Advice{Cause: cause}
-}
-
-var plainWord = regexp.MustCompile(`^[\w.-]+$`)
-
-// shellWord quotes a text for a shell, if that is necessary.
-func shellWord(text string) string {
-	if plainWord.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
