@@ -1,17 +1,11 @@
 package ledger
 
-import (
-	"bytes"
-	"errors"
-)
+import "bytes"
 
 // This file ends the messages in flight that their source will not deliver again. It also serves reported messages.
 
 // droppedText is the only sign in a record that its message was dropped, so it must never change.
 const droppedText = "it was left in flight, and its source did not deliver it again"
-
-// ErrDropped is the error with which [Ledger.Drop] ends a message.
-var ErrDropped = errors.New(droppedText)
 
 // WasDropped reports whether [Ledger.Drop] has ended the message, and nothing has happened to it since.
 func (r *Record) WasDropped() bool { return !r.Stage().IsInFlight() && IsDropError(r.Error) }

@@ -46,12 +46,6 @@ type HealthConfig struct {
 	leave bool // whether processes that the command started in the background may go on after its end
 }
 
-// DefaultHealthConfig returns the default settings, without a Command: a check every 5 s with a timeout
-// of 5 s, unhealthy after three failures in a row, and a minute for the start.
-func DefaultHealthConfig() HealthConfig {
-	return HealthConfig{Interval: 5 * time.Second, Timeout: 5 * time.Second, Start: time.Minute, Failures: 3}
-}
-
 func (c HealthConfig) validate() error {
 	return errors.Join(
 		fault(len(c.Command) == 0 || c.Command[0] == "", "command: none given"),

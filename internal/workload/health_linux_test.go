@@ -222,7 +222,7 @@ func TestHealthCommand(t *testing.T) {
 			if err := before.scan(); err != nil {
 				t.Fatal(err)
 			}
-			cfg := DefaultHealthConfig()
+			cfg := usualHealthConfig()
 			up := filepath.Join(t.TempDir(), "up")
 			cfg.Command, cfg.Env = shell(tt.script), append(os.Environ(), "UP="+up)
 			check, err := newCheck(cfg)
@@ -275,7 +275,7 @@ func TestNewHealthFaults(t *testing.T) {
 	if _, err := NewHealth(HealthConfig{}); err == nil || strings.Count(err.Error(), "\n") != 3 {
 		t.Errorf("error = %v, want four faults", err)
 	}
-	cfg := DefaultHealthConfig()
+	cfg := usualHealthConfig()
 	cfg.Command = []string{"/no/such/check"}
 	if _, err := NewHealth(cfg); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("error = %v, want no such file", err)

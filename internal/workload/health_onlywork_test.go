@@ -12,7 +12,7 @@ import (
 func TestHealthChecksOnlyTheRunningWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var checks, verdicts atomic.Int32
-		cfg := DefaultHealthConfig()
+		cfg := usualHealthConfig()
 		cfg.OnlyWork, cfg.OnChange = true, func(Verdict) { verdicts.Add(1) }
 		h := newHealth(cfg, func(context.Context) error { checks.Add(1); return errors.New("refused") })
 		go func() { _ = h.Run(t.Context()) }()
@@ -34,4 +34,8 @@ func TestHealthChecksOnlyTheRunningWork(t *testing.T) {
 			}
 		}
 	})
+}
+
+func usualHealthConfig() HealthConfig {
+	return HealthConfig{Interval: 5 * time.Second, Timeout: 5 * time.Second, Start: time.Minute, Failures: 3}
 }

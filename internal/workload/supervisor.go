@@ -28,11 +28,6 @@ type Policy struct {
 	Window  time.Duration // period in which failures are counted; after more than Limit failures in it, this instance does not try to become master for the same length of time
 }
 
-// DefaultPolicy returns the defaults: restart on failure, after 1 s, up to 3 times in 60 s.
-func DefaultPolicy() Policy {
-	return Policy{Restart: RestartOnFailure, Delay: time.Second, Limit: 3, Window: time.Minute}
-}
-
 func (p Policy) validate() error {
 	known := []Restart{RestartOnFailure, RestartAlways, RestartNo}
 	return errors.Join(

@@ -62,7 +62,7 @@ func TestSupervisor(t *testing.T) {
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			p := DefaultPolicy()
+			p := Policy{Restart: RestartOnFailure, Delay: time.Second, Limit: 3, Window: time.Minute}
 			if tt.change != nil {
 				tt.change(&p)
 			}

@@ -22,7 +22,7 @@ func randomMessage(dice *rand.Rand, now time.Time) Message {
 	m.Delivered = dice.IntN(8) > 0
 	m.Attempts = dice.Uint32N(6)
 	m.Source = oneOf(dice, "", ledger.Repeats, ledger.Ordered)
-	m.Error = oneOf(dice, "refused", ledger.ErrDropped.Error())
+	m.Error = oneOf(dice, "refused", "it was left in flight, and its source did not deliver it again")
 	m.Owed = oneOf(dice, "", "", "refund")
 	m.Effects = oneOf(dice, nil,
 		[]ledger.Effect{{Name: "charge", State: ledger.EffectCompleted}},

@@ -190,7 +190,7 @@ func (*noTask) String() string { return "command" }
 // delay of a restart.
 func TestRestartDelayOfANewTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sup, err := workload.NewSupervisor(workload.DefaultPolicy()) // 1 s, then 2 s
+		sup, err := workload.NewSupervisor(usualPolicy) // 1 s, then 2 s
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -467,3 +467,5 @@ func TestLeavesWhatHangs(t *testing.T) {
 		})
 	}
 }
+
+var usualPolicy = workload.Policy{Restart: workload.RestartOnFailure, Delay: time.Second, Limit: 3, Window: time.Minute}

@@ -30,7 +30,7 @@ func TestCommandIsKnownDuringItsLaunch(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := &config.Settings{Name: "a"}
 			s.Workload.Standby = config.StandbyWarm
-			sup, err := workload.NewSupervisor(workload.DefaultPolicy())
+			sup, err := workload.NewSupervisor(usualPolicy)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -41,7 +41,7 @@ func stubbornCommand(t *testing.T, sets ...string) (*Command, *run) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sup, _ := workload.NewSupervisor(workload.DefaultPolicy())
+	sup, _ := workload.NewSupervisor(usualPolicy)
 	w, began := newCommand(alone(s), sup, nil), time.Now()
 	w.now = func() time.Duration { return time.Hour + time.Since(began) }
 	r := &run{process: &stubborn{done: make(chan struct{})}}

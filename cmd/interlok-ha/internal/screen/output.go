@@ -202,15 +202,6 @@ func (p *Printer) Note(text string) {
 	}
 }
 
-// NoteWrapped is like [Printer.NoteAlways], but on a terminal it wraps the text between words, after a label.
-func (p *Printer) NoteWrapped(label, text string) {
-	page := &Page{Columns: columnsOf(p.Err)}
-	page.Paragraph(label, text)
-	for line := range strings.Lines(page.String()) {
-		p.NoteAlways(strings.TrimSuffix(line, "\n"))
-	}
-}
-
 // ControlEscaper wraps a writer of JSON, and escapes the control characters that JSON encoders leave as they
 // are.
 type ControlEscaper struct{ io.Writer }
