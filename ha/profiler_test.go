@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/ha"
 	"github.com/interlok-ha/interlok-ha/ha/hatest"
-	"github.com/interlok-ha/interlok-ha/internal/consumer"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/httphook"
 	"github.com/interlok-ha/interlok-ha/test/system"
@@ -84,15 +82,11 @@ func TestOneWorkflowServesEachTermAndNoSlave(t *testing.T) {
 		if err := orders[i.Name].Deliver(t.Context(), "refused", handle); err == nil || profiler.IsPermanent(err) {
 			t.Errorf("Deliver outside a term has returned %v", err)
 		}
-		_, err := consumer.Open(t.Context(), "test", orders[i.Name])
-		if err == nil || !strings.Contains(err.Error(), "Config.Work") {
-			t.Errorf("a consumer outside a term has got the error %v", err)
-		}
 	}
 	for term := range 3 {
 		refuses(c.Slaves()[0])
 		w := orders[c.Master().Name]
-		_, err := consumer.Open(t.Context(), "test", w)
+		var err error
 		for id := range term + 1 {
 			err = errors.Join(err, w.Deliver(t.Context(), strconv.Itoa(id), handle))
 		}

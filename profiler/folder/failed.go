@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/consumer"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/consumer"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/consumer"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/consumer"
 )
 
 // refuseBad is a handler that fails permanently for the content "bad", and with an ordinary error for "closed".

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/consumer"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/consumer"
 )
 
 func TestFileThatChangesAfterItIsDoneIsReportedOnce(t *testing.T) {

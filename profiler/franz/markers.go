@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	"github.com/interlok-ha/interlok-ha/internal/consumer"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/consumer"
 )
 
 // Kafka ends each transaction with a marker, which takes an offset but is not returned to the consumer. Neither are the

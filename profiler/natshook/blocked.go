@@ -11,8 +11,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/interlok-ha/interlok-ha/internal/consumer"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/consumer"
 )
 
 // This file disconnects from a dead server to which the program goes on publishing. Once the socket's buffer is full,

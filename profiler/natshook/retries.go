@@ -6,7 +6,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/interlok-ha/interlok-ha/internal/consumer"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/consumer"
 )
 
 // maxPause limits how long a message waits after the cause of many failures has been mended.
