@@ -14,8 +14,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/interlok-ha/interlok-ha/internal/timerslack"
 )
 
 // The starter is a helper process that starts programs for the instance, so that a hanging disk cannot stop
@@ -91,7 +89,7 @@ func startStarter() error {
 		ExtraFiles: []*os.File{other},
 	}
 	inherited() // This marks systemd's files close-on-exec, so that no program gets them through the starter.
-	defer timerslack.Restore()()
+	defer restoreTimerSlack()()
 
 	err = cmd.Start()
 	_ = other.Close()
@@ -217,7 +215,7 @@ func (c child) fork(fds []int, flags uintptr) (pid int, err error) {
 		attr.Files = append(attr.Files, uintptr(fd))
 	}
 
-	defer timerslack.Restore()()
+	defer restoreTimerSlack()()
 	return syscall.ForkExec(c.Path, c.Args, attr)
 }
 
