@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
-	"github.com/interlok-ha/interlok-ha/internal/amend"
 )
 
 // The limit has room for 59 entries of 100 kB. Each entry is written with its first size, and then with that one.
@@ -69,7 +68,7 @@ func TestShrinkingFreesNoMoreThanItHasTo(t *testing.T) {
 // A running slave frees unused capacity only if it receives a record.
 func TestReclaimedCapacityIsLoggedOnce(t *testing.T) {
 	m := openMaster(t)
-	m.named().Amender(amend.Config{Strip: func(value []byte, _ func(string) bool) []byte { return value }})
+	m.named().Amender(func(value []byte, _ func(string) bool) []byte { return value })
 	m.write(strings.Repeat("v", 400), asInFlight, "o-1")
 	m.write(strings.Repeat("v", 200), asInFlight, "o-1")
 	before := m.countRecords(oplog.OpUpdate)
@@ -85,7 +84,7 @@ func TestReclaimedCapacityIsLoggedOnce(t *testing.T) {
 // The mirror takes a finished message for acknowledged only while its record is older than the operator's note.
 func TestReclaimingLeavesTheRecordOfAFinishedEntry(t *testing.T) {
 	m := openMaster(t)
-	m.named().Amender(amend.Config{Strip: func(value []byte, _ func(string) bool) []byte { return value }})
+	m.named().Amender(func(value []byte, _ func(string) bool) []byte { return value })
 	m.write(strings.Repeat("v", 400), asInFlight, "o-1")
 	m.write(strings.Repeat("v", 200), asFinished, "o-1")
 	want := m.defaultTable().peek("o-1").recordNumber

@@ -20,7 +20,7 @@ func (m *Mirror) moveStoryToSpareMemory(msg *Message) bool {
 	return m.encode(msg) == nil
 }
 
-// stripSpareStory returns a message without a story that uses spare memory; see amend.Config.Strip.
+// stripSpareStory returns a message without a story that uses spare memory; see [cache.Named.Amender].
 func stripSpareStory(value []byte, predates func(key string) bool) []byte {
 	if ID(value) == nil || State(value[stateOffset]) == Done {
 		return nil

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/amend"
 	"github.com/interlok-ha/interlok-ha/internal/archive"
 )
 
@@ -50,7 +49,7 @@ type fullCopy struct {
 	*cache.Cache
 	cfg     cache.Config
 	named   *cache.Named
-	amender amend.Store
+	amender cache.Amender
 	stop    func()
 }
 
@@ -149,13 +148,13 @@ func (h *fullHistory) start(c *fullCopy) {
 	c.named, err = c.Named(cache.DefaultName)
 	h.must(err)
 
-	c.amender = c.named.Amender(amend.Config{Strip: func(value []byte, _ func(string) bool) []byte {
+	c.amender = c.named.Amender(func(value []byte, _ func(string) bool) []byte {
 		if idOfOrder(value) == nil {
 			return nil
 		}
 		stripped, _, _ := bytes.Cut(value, []byte("+"))
 		return stripped
-	}})
+	})
 	c.Archive().SetSummarizer(func(value []byte) (archive.Item, bool) {
 		hash := archive.HashOf(string(idOfOrder(value)), "")
 		return archive.Item{Workflow: "orders", Hash: hash, Outcome: []byte("done")}, true
