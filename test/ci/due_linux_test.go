@@ -25,10 +25,10 @@ func TestJavaIsDueIfTheClientOrItsRoutesHaveChanged(t *testing.T) {
 	for changed, want := range map[string]string{
 		"clients/java/src/Client.java":     "ok",
 		"test/java/java_linux_test.go":     "ok",
-		"internal/admin/steps.go":                   "ok",
+		"internal/admin/steps.go":          "ok",
 		"instance/internal/steps/steps.go": "ok",
 		"internal/ledger/ledger.go":        "ok",
-		"internal/admin/steps_test.go":              "not due",
+		"internal/admin/steps_test.go":     "not due",
 		"clients/java/README.md":           "not due",
 		"flow/items.go":                    "not due",
 	} {
