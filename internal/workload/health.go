@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
-
-	"github.com/interlok-ha/interlok-ha/internal/healthtrace"
 )
 
 // HealthConfig describes the health check of the workload.
@@ -40,6 +38,8 @@ type HealthConfig struct {
 	// OnChange is called when the workload is first found healthy or unhealthy, and each time that this
 	// changes. Run calls it synchronously, so no check starts until it returns.
 	OnChange func(Verdict)
+	// OnCheck is called synchronously after each check, before OnChange. The result is nil if the check has passed.
+	OnCheck func(began time.Time, result error)
 	// Log receives each failed check, at debug level.
 	Log zerolog.Logger
 
@@ -195,7 +195,9 @@ func (h *Health) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		healthtrace.Report(ctx, began, err)
+		if h.cfg.OnCheck != nil {
+			h.cfg.OnCheck(began, err)
+		}
 		wait = time.Until(next)
 		pause = min(2*pause, h.cfg.Interval)
 		switch {
