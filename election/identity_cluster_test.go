@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -17,7 +18,7 @@ func TestJoinerAwaitsMembersUntilItKnowsThatTheClusterExists(t *testing.T) {
 		{"it knows of a term", false, func(r *rig) { r.disk.Reigned = 1 }},
 		{"it follows a master", false, func(r *rig) { r.follow(r.b) }},
 		{"it is still listening", false, func(r *rig) { r.state = heartbeat.StateListening }},
-		{"the rule is off", false, func(r *rig) { r.cfg.Off = RuleFounding }},
+		{"the rule is off", false, func(r *rig) { r.cfg.Off = rule.Founding }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
@@ -159,7 +160,7 @@ func TestPacketsOfAClusterWithUnrelatedVotersAreDropped(t *testing.T) {
 		{"the list of strangers is full", "dropped", func(r *rig) {
 			r.strangers = make([]Stranger, maxInactivePeers)
 		}},
-		{"the rule is off", "", func(r *rig) { r.cfg.Off = RuleStranger }},
+		{"the rule is off", "", func(r *rig) { r.cfg.Off = rule.Stranger }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -58,7 +59,7 @@ const progressSaveInterval = 500 * time.Millisecond
 
 // tracksProgress reports whether this instance publishes and checks log positions, to notice outdated state
 // directories.
-func (m *membership) tracksProgress() bool { return m.commitsByQuorum() && m.ruleOn(RuleRestored) }
+func (m *membership) tracksProgress() bool { return m.commitsByQuorum() && m.ruleOn(rule.Restored) }
 
 // tickProgress saves the Progress if the next save is due. It runs with each heartbeat of this instance.
 func (m *Machine) tickProgress() {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -33,7 +34,7 @@ func TestChangedProgressIsSavedWhenItIsDue(t *testing.T) {
 		{"the last save was a moment ago", noSave, func(r *rig) { r.progress.nextSaveAt = r.now + 1 }},
 		{"the position is stored already", noSave, func(r *rig) { r.progress.stored.Reached = r.log }},
 		{"the cache does not commit by a quorum", noSave, func(r *rig) { r.cfg.Commits = false }},
-		{"the rule is off", noSave, func(r *rig) { r.cfg.Off = RuleRestored }},
+		{"the rule is off", noSave, func(r *rig) { r.cfg.Off = rule.Restored }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -137,7 +138,7 @@ func TestOnlyOneOfTwoInstancesWithOneNameVotes(t *testing.T) {
 		}},
 		{"the peer was removed", "", func(r *rig) { r.remove(r.d) }},
 		{"this instance was removed", "", func(r *rig) { r.remove(r.self()) }},
-		{"the rule is off", "reported", func(r *rig) { r.cfg.Off = RuleClone }},
+		{"the rule is off", "reported", func(r *rig) { r.cfg.Off = rule.Clone }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
@@ -163,7 +164,7 @@ func TestTwinThatIsNoVoterTakesANewID(t *testing.T) {
 		{"the settings select the voters by name", "reported, at fault", func(r *rig) {
 			r.cfg.Voters = []heartbeat.NodeID{r.cfg.Node}
 		}},
-		{"the rule is off", "reported, at fault", func(r *rig) { r.cfg.Off = RuleSeparate }},
+		{"the rule is off", "reported, at fault", func(r *rig) { r.cfg.Off = rule.Separate }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -87,7 +88,7 @@ func (m *eligibility) currentHolders(slaves []Holder) Holders {
 		votes := m.votesOf(p)
 
 		// Only listed voters count. If the simulator switches this rule off, every configured vote does.
-		if !m.ruleOn(RuleHolders) {
+		if !m.ruleOn(rule.Holders) {
 			votes = int(p.seat().Votes)
 		} else if votes == 0 || !m.isListedVoter(p) {
 			continue
@@ -127,7 +128,7 @@ func (m *eligibility) hasAllCommitted(p *peer) bool {
 // keepsCommittedRecords reports whether the master can change the list of voters to v without risking a committed
 // record. It can if those voters in v that may lack such a record are too few to elect a master by themselves.
 func (m *eligibility) keepsCommittedRecords(v heartbeat.Voters) bool {
-	if !m.commitsByQuorum() || !m.ruleOn(RuleCatchUp) {
+	if !m.commitsByQuorum() || !m.ruleOn(rule.CatchUp) {
 		return true
 	}
 

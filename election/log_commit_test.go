@@ -3,6 +3,7 @@ package election
 import (
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -64,7 +65,7 @@ func TestOnlyListedVotersWithVotesAreHolders(t *testing.T) {
 		{"one was reinstalled", 1, func(r *rig) { r.c.Mark++ }},
 		{"one was reinstalled, and the rule is off", 2, func(r *rig) {
 			r.c.Mark++
-			r.cfg.Off = RuleHolders
+			r.cfg.Off = rule.Holders
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -113,7 +114,7 @@ func TestVotersChangeOnlyIfThoseThatLackRecordsAreNoQuorum(t *testing.T) {
 		}},
 		{"the rule is off", true, func(r *rig) {
 			r.reportComplete()
-			r.cfg.Off = RuleCatchUp
+			r.cfg.Off = rule.CatchUp
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

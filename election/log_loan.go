@@ -3,6 +3,7 @@ package election
 import (
 	"slices"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -46,7 +47,7 @@ func (m *eligibility) hasLentVotes(p *peer) bool {
 	}
 	stored := p.Copy.Flags.Has(heartbeat.CopyIntact) && p.Copy.Sole == m.ownMachineID()
 	lent := p.votedOnSeq >= asked && (stored || !p.commitsByQuorum())
-	return lent || !m.ruleOn(RuleLoanFirst)
+	return lent || !m.ruleOn(rule.LoanFirst)
 }
 
 // ownMachineID returns the id and the mark of this instance's state directory.
@@ -84,7 +85,7 @@ func (m *Machine) tickLoans() {
 func (m *eligibility) mustBorrowVotes() bool {
 	// There must be votes to borrow. They will count for this master's own copy, so that copy must have every committed
 	// record.
-	if m.commitHolders.Lendable == 0 || (!m.hasAllCommitted(m.self()) && m.ruleOn(RuleOwnCopy)) {
+	if m.commitHolders.Lendable == 0 || (!m.hasAllCommitted(m.self()) && m.ruleOn(rule.OwnCopy)) {
 		return false
 	}
 	return m.term.lastCommitReport.Needed || slices.ContainsFunc(m.peers, func(p *peer) bool {
@@ -114,7 +115,7 @@ func (m *eligibility) loanFlag() heartbeat.CopyFlags {
 		return 0
 	case m.term.borrowRequestSeq > 0:
 		return heartbeat.CopyBorrow
-	case !m.ruleOn(RuleReturn):
+	case !m.ruleOn(rule.Return):
 		return heartbeat.CopyReturn
 	case m.commitHolders.Lent > 0 || m.commitHolders.Forced:
 		return 0

@@ -3,6 +3,7 @@ package election
 import (
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -47,7 +48,7 @@ func TestLentVotesCountOnceTheLenderHasStoredThisMaster(t *testing.T) {
 		{"the lender's release cannot store a loan", true, func(r *rig) { r.c.Copy = heartbeat.Copy{} }},
 		{"the answer is missing, and the rule is off", true, func(r *rig) {
 			r.c.votedOnSeq--
-			r.cfg.Off = RuleLoanFirst
+			r.cfg.Off = rule.LoanFirst
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -81,7 +82,7 @@ func TestMasterWithAllRecordsBorrowsVotesForAWaitingWrite(t *testing.T) {
 		{"its own copy may lack records", false, func(r *rig) { r.term.lastCommitReport.Complete = nil }},
 		{"its own copy may lack records, and the rule is off", true, func(r *rig) {
 			r.term.lastCommitReport.Complete = nil
-			r.cfg.Off = RuleOwnCopy
+			r.cfg.Off = rule.OwnCopy
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -151,7 +152,7 @@ func TestMasterReturnsVotesOnceAQuorumHasAllCommittedRecords(t *testing.T) {
 		{"the term has ended", 0, func(r *rig) { r.state = heartbeat.StateSlave }},
 		{"only the master has them, and the rule is off", heartbeat.CopyReturn, func(r *rig) {
 			r.reportComplete()
-			r.cfg.Off = RuleReturn
+			r.cfg.Off = rule.Return
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -64,11 +65,11 @@ func (m *eligibility) checkLogCompleteness(hasLogOf func(*peer) bool) logComplet
 // have lost no records either, and the new master must have its log too.
 func (m *eligibility) provesLogComplete(p *peer, hasLogOf func(*peer) bool) bool {
 	intact := func(q *peer) bool {
-		return hasLogOf(q) && (q.Copy.Flags.Has(heartbeat.CopyIntact) || !m.ruleOn(RuleIntact))
+		return hasLogOf(q) && (q.Copy.Flags.Has(heartbeat.CopyIntact) || !m.ruleOn(rule.Intact))
 	}
 
 	sole := p.Copy.Sole
-	if !intact(p) || sole.IsZero() || !m.ruleOn(RuleLoan) {
+	if !intact(p) || sole.IsZero() || !m.ruleOn(rule.Loan) {
 		return intact(p)
 	}
 	return m.anyInstance(func(q *peer) bool {
@@ -83,7 +84,7 @@ func (m *eligibility) provesLogComplete(p *peer, hasLogOf func(*peer) bool) bool
 // If that machine was reinstalled under the same name, it does not count as missing, because its records will never
 // come back.
 func (m *eligibility) missingBorrower(hasLogOf func(*peer) bool) *heartbeat.Machine {
-	if !m.ruleOn(RuleLoan) {
+	if !m.ruleOn(rule.Loan) {
 		return nil
 	}
 
@@ -213,7 +214,7 @@ func (m *Machine) mayStartWork() bool {
 	}
 
 	v := logProvedComplete
-	if !t.hasAllAcknowledged(m.log) && m.ruleOn(RuleProof) {
+	if !t.hasAllAcknowledged(m.log) && m.ruleOn(rule.Proof) {
 		v = m.checkLogCompleteness(m.hasCopiedLogOf)
 	}
 
@@ -325,7 +326,7 @@ func (m *leadership) showsClusterHistory(p *heartbeat.Packet) bool {
 // have restored a backup. The sign of a restore is that an earlier term is known, but no list of voters. The wait ends
 // once all machines with which the cluster was set up are reachable, and none of them has records.
 func (m *eligibility) awaitsRestoredCache() bool {
-	joined := m.cfg.Founding != FoundByVotes && m.cfg.Kept && m.ruleOn(RuleFounding)
+	joined := m.cfg.Founding != FoundByVotes && m.cfg.Kept && m.ruleOn(rule.Founding)
 	looksRestored := m.disk.Reigned > 0 && !m.votersAgreed()
 	if !joined || !looksRestored || m.log != (heartbeat.LogPos{}) {
 		return false

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -37,7 +38,7 @@ func TestLogIsProvedCompleteByAMajorityOfIntactCopies(t *testing.T) {
 		{"both peers have crashed", logUnprovable, func(r *rig) { r.crash(r.b, r.c) }},
 		{"both peers have crashed, and the rule is off", logProvedComplete, func(r *rig) {
 			r.crash(r.b, r.c)
-			r.cfg.Off = RuleIntact
+			r.cfg.Off = rule.Intact
 		}},
 		{"the last master may lack a quorum", logUnprovable, func(r *rig) { r.dropQuorumCommits(r.b) }},
 	} {
@@ -122,7 +123,7 @@ func TestLenderProvesALogOnlyTogetherWithItsBorrower(t *testing.T) {
 		{"the borrower is away, and the rule is off", logProvedComplete, func(r *rig) {
 			r.silence(r.b)
 			r.copyFlags = heartbeat.CopyIntact
-			r.cfg.Off = RuleLoan
+			r.cfg.Off = rule.Loan
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -145,7 +146,7 @@ func TestBorrowerIsMissingUnlessItsMachineIsReachable(t *testing.T) {
 		{"the lender that names it is away too", false, func(r *rig) { r.silence(r.b, r.c) }},
 		{"it is away, and the rule is off", false, func(r *rig) {
 			r.silence(r.b)
-			r.cfg.Off = RuleLoan
+			r.cfg.Off = rule.Loan
 		}},
 		{"it is present, but no longer listed", false, func(r *rig) {
 			r.b.Seniority.Served = true
@@ -282,7 +283,7 @@ func TestWinnerWaitsForTheVotersToReportTheirLogs(t *testing.T) {
 		{"its log is known to be complete", false, func(r *rig) { r.term.logKnownComplete = true }},
 		{"an operator forces it", false, func(r *rig) { r.promote(withForce) }},
 		{"its cache does not commit", false, func(r *rig) { r.cfg.Commits = false }},
-		{"the rule is off", false, func(r *rig) { r.cfg.Off = RuleProof }},
+		{"the rule is off", false, func(r *rig) { r.cfg.Off = rule.Proof }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
@@ -455,7 +456,7 @@ func TestEmptyInstanceWaitsForAPeerThatMayHaveRestoredABackup(t *testing.T) {
 		{"the cache is not kept on disk", false, func(r *rig) { r.cfg.Kept = false }},
 		{"no term is known", false, func(r *rig) { r.disk.Reigned = 0 }},
 		{"the voters are agreed", false, func(r *rig) { r.voters.Epoch = 5 }},
-		{"the rule is off", false, func(r *rig) { r.cfg.Off = RuleFounding }},
+		{"the rule is off", false, func(r *rig) { r.cfg.Off = rule.Founding }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -229,7 +230,7 @@ func TestWinnerStartsItsWorkOnceMissingRecordsCannotBeCopied(t *testing.T) {
 		{"the peer receives nothing", true, func(r *rig) { r.deafen(r.b) }},
 		{"the peer refuses connections", true, func(r *rig) { r.b.refusesConnections = true }},
 		{"an operator forces it", true, func(r *rig) { r.promote(withForce) }},
-		{"the rule is off", true, func(r *rig) { r.cfg.Off = RuleBehind }},
+		{"the rule is off", true, func(r *rig) { r.cfg.Off = rule.Behind }},
 		{"nothing has arrived for long", true, stuck},
 		{"a record has just arrived", false, func(r *rig) {
 			stuck(r)
@@ -372,7 +373,7 @@ func TestOwnEmptyCopyIsPartialIfAPeerHasRecords(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the peers have records", true, unchanged},
 		{"all copies are empty", false, (*rig).emptyLogs},
-		{"the rule is off", false, func(r *rig) { r.cfg.Off = RuleWhole }},
+		{"the rule is off", false, func(r *rig) { r.cfg.Off = rule.Whole }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
@@ -392,7 +393,7 @@ func TestCopyOfAPeerIsPartialIfItSaysSoOrLacksAllRecords(t *testing.T) {
 		{"only another peer has records", true, func(r *rig) { r.c.Log = rigRecord(1) }},
 		{"the rule is off", false, func(r *rig) {
 			r.b.Flags |= heartbeat.FlagCopying
-			r.cfg.Off = RuleWhole
+			r.cfg.Off = rule.Whole
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -526,7 +527,7 @@ func TestSlaveThatMayLackAcknowledgedPutsDelaysItsClaim(t *testing.T) {
 		{"a peer is sure of its copy", 3 * rigPeerTimeout, func(r *rig) { r.b.Flags |= heartbeat.FlagSure }},
 		{"the cache is asynchronous", 0, func(r *rig) { r.syncReplication = false }},
 		{"the start is cold", 0, (*rig).emptyLogs},
-		{"the rule is off", 0, func(r *rig) { r.cfg.Off = RuleSure }},
+		{"the rule is off", 0, func(r *rig) { r.cfg.Off = rule.Sure }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
@@ -542,7 +543,7 @@ func TestSlaveThatMayLackDurableCommitsNeverClaims(t *testing.T) {
 	for _, c := range []rigCase[time.Duration]{
 		{"the other copies are away", never, unchanged},
 		{"an intact copy is back", 0, func(r *rig) { r.renewContact(r.b) }},
-		{"the rule is off", 0, func(r *rig) { r.cfg.Off = RuleProof }},
+		{"the rule is off", 0, func(r *rig) { r.cfg.Off = rule.Proof }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)

@@ -3,6 +3,7 @@ package election
 import (
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -10,7 +11,7 @@ import (
 // the meantime, so it must not conclude that silent peers are dead.
 func (m *Machine) detectStall() {
 	late := m.now - m.wakeAt
-	if m.state == heartbeat.StateOpening && late > min(m.timers.Delay, m.timers.Lease/4) && m.ruleOn(RuleStall) {
+	if m.state == heartbeat.StateOpening && late > min(m.timers.Delay, m.timers.Lease/4) && m.ruleOn(rule.Stall) {
 		m.abandonOpening()
 	}
 	if late <= m.timers.Delay {
@@ -19,7 +20,7 @@ func (m *Machine) detectStall() {
 
 	m.reportStallUntil = m.now + m.timers.Delay
 	m.emit(Event{Type: EventStalled, Detail: "late by " + late.Round(time.Millisecond).String()})
-	if !m.ruleOn(RuleStall) {
+	if !m.ruleOn(rule.Stall) {
 		return
 	}
 

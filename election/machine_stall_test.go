@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -13,7 +14,7 @@ func TestStallEndsATermOnlyWhileItIsOpening(t *testing.T) {
 	for _, c := range []rigCase[heartbeat.State]{
 		{"an opening master", heartbeat.StateSlave, opening},
 		{"a working master", heartbeat.StateMaster, unchanged},
-		{"the rule is off", heartbeat.StateOpening, withAll(opening, withoutRule(RuleStall))},
+		{"the rule is off", heartbeat.StateOpening, withAll(opening, withoutRule(rule.Stall))},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := masterRig(t)
@@ -29,7 +30,7 @@ func TestStallEndsATermOnlyWhileItIsOpening(t *testing.T) {
 func TestStallEndsAClaim(t *testing.T) {
 	for _, c := range []rigCase[heartbeat.State]{
 		{"a claim", heartbeat.StateSlave, unchanged},
-		{"the rule is off", heartbeat.StateClaiming, withoutRule(RuleStall)},
+		{"the rule is off", heartbeat.StateClaiming, withoutRule(rule.Stall)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := claimingRig(t, claimAfterSilence)

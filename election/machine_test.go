@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -13,7 +14,7 @@ import (
 type machineStart struct {
 	quorum  uint8
 	commits bool
-	off     Rules
+	off     rule.Set
 	saved   State
 }
 
@@ -60,9 +61,9 @@ func TestStoredIDReplacesTheConfiguredNodeID(t *testing.T) {
 
 func TestStateDirectoryGetsAMarkOnlyForAListOfVoters(t *testing.T) {
 	for start, want := range map[machineStart]bool{
-		{quorum: 2}:                  true,
-		{quorum: 0}:                  false,
-		{quorum: 2, off: RuleAgreed}: false,
+		{quorum: 2}:                   true,
+		{quorum: 0}:                   false,
+		{quorum: 2, off: rule.Agreed}: false,
 	} {
 		t.Run(fmt.Sprintf("quorum=%d,off=%#x", start.quorum, start.off), func(t *testing.T) {
 			if got := start.machine(t).disk.Mark != 0; got != want {
@@ -109,9 +110,9 @@ func TestLastClaimBeforeARestartCountsAsWonOnlyWithoutAQuorum(t *testing.T) {
 
 func TestInstanceStartsWithAnEmbargoOnVotingOnlyWithAQuorum(t *testing.T) {
 	for start, want := range map[machineStart]bool{
-		{quorum: 2}:                   true,
-		{quorum: 0}:                   false,
-		{quorum: 2, off: RuleEmbargo}: false,
+		{quorum: 2}:                    true,
+		{quorum: 0}:                    false,
+		{quorum: 2, off: rule.Embargo}: false,
 	} {
 		t.Run(fmt.Sprintf("quorum=%d,off=%#x", start.quorum, start.off), func(t *testing.T) {
 			if got := start.machine(t).View(time.Hour).Embargo; got != want {
@@ -199,7 +200,7 @@ func TestMachineWakesForADeadlineBeforeItsNextHeartbeat(t *testing.T) {
 func TestStateCountsAsStoredOnlyAfterItsSave(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the save is under way", false, unchanged},
-		{"the rule is off", true, withoutRule(RuleSaveFirst)},
+		{"the rule is off", true, withoutRule(rule.SaveFirst)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := followingRig(t)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -34,10 +35,10 @@ func TestHeartbeatIsUnicastUnlessTheRuleForItsStateIsOff(t *testing.T) {
 
 	for _, c := range []rigCase[bool]{
 		{"an opening master", true, opening},
-		{"an opening master with RuleOpening off", false, withAll(opening, withoutRule(RuleOpening))},
+		{"an opening master with rule.Opening off", false, withAll(opening, withoutRule(rule.Opening))},
 		{"a slave", true, slave},
-		{"a slave with RuleUnicast off", false, withAll(slave, withoutRule(RuleUnicast))},
-		{"a working master with both rules off", true, withoutRule(RuleOpening | RuleUnicast)},
+		{"a slave with rule.Unicast off", false, withAll(slave, withoutRule(rule.Unicast))},
+		{"a working master with both rules off", true, withoutRule(rule.Opening | rule.Unicast)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := masterRig(t)

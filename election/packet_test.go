@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -13,7 +14,7 @@ func TestPacketHasAListOfVotersOnlyWithAQuorum(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"a quorum", true, (*rig).useQuorum},
 		{"no quorum", false, unchanged},
-		{"the rule is off", false, withAll((*rig).useQuorum, withoutRule(RuleAgreed))},
+		{"the rule is off", false, withAll((*rig).useQuorum, withoutRule(rule.Agreed))},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := followingRig(t)
@@ -113,7 +114,7 @@ func TestPacketHasTheDigestOfTheMembers(t *testing.T) {
 		{"a renamed voter", digest, withAll((*rig).useQuorum, withFormerName)},
 		{"a voter with many peers", digest, withAll((*rig).useQuorum, withCrowd)},
 		{"a renamed voter with many peers", digest, withAll((*rig).useQuorum, withFormerName, withCrowd)},
-		{"a quorum without a list of voters", omitted, withAll((*rig).useQuorum, withoutRule(RuleAgreed))},
+		{"a quorum without a list of voters", omitted, withAll((*rig).useQuorum, withoutRule(rule.Agreed))},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := followingRig(t)

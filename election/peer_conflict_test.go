@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -11,7 +12,7 @@ func TestMasterStepsDownForOneThatOutranksIt(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"a greater epoch", false, unchanged},
 		{"a lower epoch", true, func(r *rig) { r.c.Epoch = r.lastTerm - 1 }},
-		{"the rule is off", true, withoutRule(RuleYield)},
+		{"the rule is off", true, withoutRule(rule.Yield)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := masterRig(t)
@@ -33,7 +34,7 @@ func TestMasterStepsDownForOneThatDoesNotReceiveItsPackets(t *testing.T) {
 		{"the other master receives only the slave's packets", false, unchanged},
 		{"the other master receives nothing", true, deaf},
 		{"it receives nothing, and no slave is in contact", false, withAll(deaf, withDepartedSlave)},
-		{"it receives nothing, with that rule off", false, withAll(deaf, withoutRule(RuleDeaf))},
+		{"it receives nothing, with that rule off", false, withAll(deaf, withoutRule(rule.Deaf))},
 		{"its packets may be replays", true, func(r *rig) { r.c.hadTwoWayContact = false }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -152,7 +153,7 @@ func TestOnlyASlaveOrAnElectedMasterWithoutAQuorumDetectsIsolation(t *testing.T)
 		{"a master with a quorum", 0, (*rig).useQuorum},
 		{"a master that is configured to continue", 0, func(r *rig) { r.cfg.Isolation = IsolationContinue }},
 		{"an instance that is isolated already", 0, func(r *rig) { r.isolated = true }},
-		{"the rule is off", 0, withoutRule(RuleIsolation)},
+		{"the rule is off", 0, withoutRule(rule.Isolation)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := masterRig(t)
@@ -193,7 +194,7 @@ func TestElectionInIsolationLowersTheRank(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"elected in isolation", true, unchanged},
 		{"elected in contact", false, func(r *rig) { r.term.wonInIsolation = false }},
-		{"the rule is off", false, withoutRule(RuleLone)},
+		{"the rule is off", false, withoutRule(rule.Lone)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := masterRig(t)
@@ -235,7 +236,7 @@ func TestInstanceWithoutAnyPacketWaitsOnlyIfItExpectsAndNeedsPeers(t *testing.T)
 		{"peers are configured", true, withAll(solo, func(r *rig) { r.cfg.Acquainted = true })},
 		{"it needs their votes", true, (*rig).useQuorum},
 		{"its own vote is a majority", false, withAll((*rig).useQuorum, func(r *rig) { r.voters.Quorum = 1 })},
-		{"the rule is off", false, withoutRule(RuleAlone)},
+		{"the rule is off", false, withoutRule(rule.Alone)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := slaveRig(t)
@@ -283,7 +284,7 @@ func TestMasterStepsDownIfASlaveKeepsReportingOneThatOutranksIt(t *testing.T) {
 		{"this master has the greater epoch", true, func(r *rig) { r.term.epoch = 10 }},
 		{"the slave misses this master's packets", true, func(r *rig) { r.b.hasAcked = false }},
 		{"there is a quorum", true, (*rig).useQuorum},
-		{"the rule is off", true, withoutRule(RuleShared)},
+		{"the rule is off", true, withoutRule(rule.Shared)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := masterRig(t)

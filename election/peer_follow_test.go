@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -71,8 +72,8 @@ func TestMastersHeartbeatEndsAClaim(t *testing.T) {
 	for _, c := range []rigCase[heartbeat.State]{
 		{"a live master", heartbeat.StateSlave, unchanged},
 		{"a master that receives nothing", heartbeat.StateClaiming, func(r *rig) { r.master.hearsNobody = true }},
-		{"the rule is off", heartbeat.StateClaiming, withoutRule(RuleObject)},
-		{"the rule is off, after a death", heartbeat.StateSlave, withAll(withoutRule(RuleObject), afterDeath)},
+		{"the rule is off", heartbeat.StateClaiming, withoutRule(rule.Object)},
+		{"the rule is off, after a death", heartbeat.StateSlave, withAll(withoutRule(rule.Object), afterDeath)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := claimingRig(t, claimAfterSilence)
@@ -170,7 +171,7 @@ func TestSlaveFollowsAReportedMasterIfTheReportIsNews(t *testing.T) {
 		{"that term has ended", false, withEndedTerm},
 		{"an earlier term of that master has ended", true, withAll(earlierTerm, withEndedTerm)},
 		{"the term of another master has ended", true, withAll(otherMaster, withEndedTerm)},
-		{"the rule is off", false, withoutRule(RuleRelay)},
+		{"the rule is off", false, withoutRule(rule.Relay)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := followingRig(t) // The last term had the epoch 7.

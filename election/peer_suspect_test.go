@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -17,7 +18,7 @@ func TestSlaveQueriesItsPeersOneIntervalBeforeTheMasterTimesOut(t *testing.T) {
 		{"a moment earlier", false, func(r *rig) { r.followed.heardAt += time.Millisecond }},
 		{"an instance at fault", false, withState(heartbeat.StateFault)},
 		{"too few retries", false, withTwoRetries},
-		{"the rule is off", false, withoutRule(RuleAsk)},
+		{"the rule is off", false, withoutRule(rule.Ask)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := followingRig(t)
@@ -144,7 +145,7 @@ func TestIsolatedMasterStopsEarlierIfItsSlavesUseQueries(t *testing.T) {
 		{"a master", 3 * time.Second, unchanged},
 		{"a slave", 4 * time.Second, withState(heartbeat.StateSlave)},
 		{"too few retries", 4 * time.Second, withTwoRetries},
-		{"the rule is off", 4 * time.Second, withoutRule(RuleAsk)},
+		{"the rule is off", 4 * time.Second, withoutRule(rule.Ask)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := masterRig(t)
@@ -176,7 +177,7 @@ func TestRefusedConnectionStartsASuspicionOnlyIfItSuggestsTheMastersDeath(t *tes
 		{"it is suspected already", false, withAll(withRefusingMaster, withTimePassed(time.Millisecond))},
 		{"its term has ended", false, withEndedTerm},
 		{"this slave follows another master", false, func(r *rig) { r.followed.Instance = r.b.Instance }},
-		{"the rule is off", false, withoutRule(RuleRefusal)},
+		{"the rule is off", false, withoutRule(rule.Refusal)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := followingRig(t)
@@ -277,7 +278,7 @@ func TestClaimAfterARefusalYieldsToAPeerThatIsStillConnected(t *testing.T) {
 		{"the claim is not stored yet", true, func(r *rig) { r.claim.stored = false }},
 		{"the claim is forced", true, func(r *rig) { r.claim.kind = claimForced }},
 		{"the claim is over", true, withState(heartbeat.StateSlave)},
-		{"the rule is off", true, withoutRule(RuleObjectRefused)},
+		{"the rule is off", true, withoutRule(rule.ObjectRefused)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := claimingRig(t, claimAfterRefusal)
@@ -302,7 +303,7 @@ func TestInstanceThatKnowsTheMasterToBeAliveObjectsToAClaimAfterARefusal(t *test
 		{"its master is silent", false, connected(withTimePassed(5 * time.Second))},
 		{"the claim names another master", false, connected(func(r *rig) { r.b.Master.Instance[0]++ })},
 		{"the claim has another cause", false, connected(func(r *rig) { r.b.Flags = 0 })},
-		{"the rule is off", false, connected(withoutRule(RuleObjectRefused))},
+		{"the rule is off", false, connected(withoutRule(rule.ObjectRefused))},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := followingRig(t)

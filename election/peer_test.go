@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -158,7 +159,7 @@ func TestPeerIsProvedDeadOnceAndOnlyByItsOwnSecret(t *testing.T) {
 		{"the right secret", 1, unchanged},
 		{"a wrong secret", 0, func(r *rig) { r.b.ObitHash[0]++ }},
 		{"the death is known already", 0, withDeadSlave},
-		{"the rule is off", 0, withoutRule(RuleObituary)},
+		{"the rule is off", 0, withoutRule(rule.Obituary)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := followingRig(t)
@@ -240,7 +241,7 @@ func TestPacketIsDroppedIfItWasOvertakenOrItsSenderIsDead(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the next packet", true, unchanged},
 		{"an overtaken packet", false, overtaken},
-		{"an overtaken packet, with the rule off", true, withAll(overtaken, withoutRule(RuleSequence))},
+		{"an overtaken packet, with the rule off", true, withAll(overtaken, withoutRule(rule.Sequence))},
 		{"a packet of a dead peer", false, withDeadSlave},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -41,13 +41,14 @@ func TestRowsComplete(t *testing.T) {
 }
 
 // TestRulesComplete compares the names in PROTOCOL.md §8 with the rules, and
-// what rules.go says of each with its scenario.
+// what package rule says of each with its scenario.
 func TestRulesComplete(t *testing.T) {
-	source, err := os.ReadFile("rules.go")
+	source, err := os.ReadFile("internal/rule/rule.go")
 	if err != nil {
 		t.Fatal(err)
 	}
-	rules := regexp.MustCompile(`(?m)^\tRule(\w+) .*// (.*)$`).FindAllStringSubmatch(string(source), -1)
+	unwrapped := strings.ReplaceAll(string(source), "\n\t// ", " ")
+	rules := regexp.MustCompile(`(?m)(\w+) means that (.*)\.$`).FindAllStringSubmatch(unwrapped, -1)
 	listed := regexp.MustCompile("\\bR(\\d+)\\s`([a-z-]+)`").FindAllStringSubmatch(protocol(t), -1)
 	if len(rules) < 30 || len(rules) != len(listed) {
 		t.Fatalf("%d rules, PROTOCOL.md §8 has %d", len(rules), len(listed))
@@ -55,7 +56,7 @@ func TestRulesComplete(t *testing.T) {
 	for i, m := range listed {
 		name, rule := m[2], rules[i]
 		if m[1] != strconv.Itoa(i+1) || !strings.EqualFold(strings.ReplaceAll(name, "-", ""), rule[1]) {
-			t.Errorf("R%s is %q, but rule %d is Rule%s", m[1], name, i+1, rule[1])
+			t.Errorf("R%s is %q, but rule %d is %s", m[1], name, i+1, rule[1])
 		}
 		scenario, err := os.ReadFile("internal/electiontest/testdata/ablations/" + name + ".txt")
 		if err != nil {

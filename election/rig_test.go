@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -202,7 +203,7 @@ func (c rigCase[T]) check(t *testing.T, what string, got T) {
 func unchanged(*rig) {}
 
 // withoutRule switches a rule of the protocol off, as the simulator does with Config.Off.
-func withoutRule(rule Rules) func(*rig) { return func(r *rig) { r.cfg.Off |= rule } }
+func withoutRule(off rule.Set) func(*rig) { return func(r *rig) { r.cfg.Off |= off } }
 
 func withState(s heartbeat.State) func(*rig) { return func(r *rig) { r.state = s } }
 

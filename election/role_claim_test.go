@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -14,7 +15,7 @@ const withForce, withoutForce = true, false
 func TestClaimWaitsForObjections(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it has just been announced", true, unchanged},
-		{"the rule is off", false, func(r *rig) { r.cfg.Off = RuleWindow }},
+		{"the rule is off", false, func(r *rig) { r.cfg.Off = rule.Window }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
@@ -59,7 +60,7 @@ func TestClaimIsSentOnlyOnceItsEpochIsStored(t *testing.T) {
 		{"only an earlier write is done", "", func(r *rig) { r.handleSaved(r.claim.saveSeq - 1) }},
 		{"the write is done", "claim", (*rig).storeState},
 		{"the rule is off", "claim", func(r *rig) {
-			r.cfg.Off = RuleSaveFirst
+			r.cfg.Off = rule.SaveFirst
 			r.raiseClaimEpoch()
 		}},
 	} {
@@ -223,12 +224,12 @@ func TestClaimGivesWayToABetterOneThatCanWin(t *testing.T) {
 			r.b.Order.Position = 0
 			r.b.Flags |= heartbeat.FlagForced
 		}},
-		{"the rule is off", false, func(r *rig) { r.cfg.Off = RuleCrossed }},
+		{"the rule is off", false, func(r *rig) { r.cfg.Off = rule.Crossed }},
 		{"the other receives nothing, and needs no votes", true, func(r *rig) { r.deafen(r.b) }},
 		{"the other cannot receive its votes", false, cannotGetVotes},
 		{"the other cannot receive its votes, and that rule is off", true, func(r *rig) {
 			cannotGetVotes(r)
-			r.cfg.Off = RuleConfirmed
+			r.cfg.Off = rule.Confirmed
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -306,7 +307,7 @@ func TestClaimRaisesItsEpochIfARefusingVoterHasUsedIt(t *testing.T) {
 		{"the claim is not stored", kept, func(r *rig) { r.claim.stored = false }},
 		{"the claim is forced", kept, func(r *rig) { r.claim.kind = claimForced }},
 		{"the claim was withdrawn", kept, func(r *rig) { r.withdrawClaim("drained") }},
-		{"the rule is off", kept, func(r *rig) { r.cfg.Off = RuleRaise }},
+		{"the rule is off", kept, func(r *rig) { r.cfg.Off = rule.Raise }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t) // The last term had the epoch 5.

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -419,7 +420,7 @@ func (r *rig) closeLog() {
 func TestMasterClosesItsLogForTheSuccessorsCacheBeforeItResigns(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the work has stopped", true, unchanged},
-		{"the rule is off", false, func(r *rig) { r.cfg.Off = RuleSeal }},
+		{"the rule is off", false, func(r *rig) { r.cfg.Off = rule.Seal }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -74,8 +75,8 @@ func TestLeaseCountsFromTheLastHeartbeatThatHasTheVotesItNeeds(t *testing.T) {
 	for _, c := range []rigCase[time.Duration]{
 		{"no votes are needed", sentAt + rigDelay + lease, unchanged},
 		{"the latest heartbeat has no votes yet", sentAt + lease, (*rig).useQuorum},
-		{"RuleLease is off", sentAt + rigDelay + rigPeerTimeout*11/10, func(r *rig) { r.cfg.Off = RuleLease }},
-		{"RuleGuard is off", math.MaxInt64, func(r *rig) { r.cfg.Off = RuleGuard }},
+		{"rule.Lease is off", sentAt + rigDelay + rigPeerTimeout*11/10, func(r *rig) { r.cfg.Off = rule.Lease }},
+		{"rule.Guard is off", math.MaxInt64, func(r *rig) { r.cfg.Off = rule.Guard }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
@@ -109,7 +110,7 @@ func TestMasterChoosesAGreaterEpochOnceItsVotersCanGrantIt(t *testing.T) {
 			r.c.hearsNobody = true
 			r.c.firstHeardAt -= rigPeerTimeout
 		}},
-		{"the rule is off", 0, func(r *rig) { r.cfg.Off = RuleReEpoch }},
+		{"the rule is off", 0, func(r *rig) { r.cfg.Off = rule.ReEpoch }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
@@ -148,7 +149,7 @@ func TestForcedMasterBecomesNormalOnceItWorksWithAMajority(t *testing.T) {
 		{"a majority votes for it", true, unchanged},
 		{"its work has not started", false, func(r *rig) { r.mayWorkUntil = 0 }},
 		{"other voters regard it as a stranger", false, (*rig).meetOtherVoters},
-		{"the rule is off", false, func(r *rig) { r.cfg.Off = RuleForced }},
+		{"the rule is off", false, func(r *rig) { r.cfg.Off = rule.Forced }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
@@ -167,7 +168,7 @@ func TestDemotedMasterBecomesASlaveOnlyAfterItsWorkHasStopped(t *testing.T) {
 	for _, c := range []rigCase[heartbeat.State]{
 		{"it works", heartbeat.StateStopping, unchanged},
 		{"its work has not started", heartbeat.StateSlave, (*rig).winWithAllVotes},
-		{"the rule is off", heartbeat.StateSlave, func(r *rig) { r.cfg.Off = RuleStopFirst }},
+		{"the rule is off", heartbeat.StateSlave, func(r *rig) { r.cfg.Off = rule.StopFirst }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)

@@ -3,6 +3,7 @@ package election
 import (
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -81,7 +82,7 @@ func (m *leadership) masterResigned() bool {
 // claimAsSuccessor starts a candidacy at once if the master has resigned and named this instance as its
 // successor. It reports whether the candidacy has started.
 func (m *Machine) claimAsSuccessor() bool {
-	named := m.masterResigned() && m.resignation.Heir == m.cfg.Self && m.ruleOn(RuleHeir)
+	named := m.masterResigned() && m.resignation.Heir == m.cfg.Self && m.ruleOn(rule.Heir)
 
 	// The successor has priority only for its first attempt, and only for Timers.Backoff. Once that attempt has failed
 	// or that time has passed, the other slaves may claim mastership.

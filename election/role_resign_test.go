@@ -3,6 +3,7 @@ package election
 import (
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -93,7 +94,7 @@ func TestNamedSuccessorHasPriorityForOnePromptClaim(t *testing.T) {
 		{"its first claim has failed", false, func(r *rig) { r.failedClaims = 1 }},
 		{"it is too late", false, func(r *rig) { r.now += rigBackoff + 1 }},
 		{"it was drained since", false, (*rig).drain},
-		{"the rule is off", false, func(r *rig) { r.cfg.Off = RuleHeir }},
+		{"the rule is off", false, func(r *rig) { r.cfg.Off = rule.Heir }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)

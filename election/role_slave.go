@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -63,7 +64,7 @@ func (m *Machine) tickSlave() {
 		// slave gets less jitter, so that failover stays fast.
 		spread := slot / 20
 		rank := 0
-		if m.ruleOn(RuleStagger) {
+		if m.ruleOn(rule.Stagger) {
 			rank = m.countPeersAhead()
 			if rank > 0 {
 				spread = slot / 2
@@ -134,7 +135,7 @@ func (m *Machine) claimSchedule() (base, slot time.Duration) {
 		base = m.masterTimeoutAt()
 	}
 
-	if m.masterResigned() && !m.resignation.Heir.IsZero() && m.ruleOn(RuleHeir) {
+	if m.masterResigned() && !m.resignation.Heir.IsZero() && m.ruleOn(rule.Heir) {
 		base += m.timers.Backoff // the master has named a successor, which needs some time to become master
 		if m.followed.Instance == m.cfg.Self {
 			// This instance is the master that has resigned, so all other slaves go before it.
@@ -174,7 +175,7 @@ func (m *Machine) claimSchedule() (base, slot time.Duration) {
 	// With a quorum a claim needs this instance's own vote, so it waits until that is free.
 	if m.cfg.Quorum > 0 {
 		base = max(base, m.noVotingUntil)
-		if m.hasUnexpiredPromise() && m.promise.to != m.cfg.Self && m.ruleOn(RulePromise) {
+		if m.hasUnexpiredPromise() && m.promise.to != m.cfg.Self && m.ruleOn(rule.Promise) {
 			base = max(base, m.promise.until)
 		}
 	}
@@ -267,7 +268,7 @@ func (m *membership) othersDrained() bool {
 func (m *Machine) handleClaim(sender *peer, p *heartbeat.Packet) {
 	switch m.state {
 	case heartbeat.StateOpening, heartbeat.StateMaster, heartbeat.StateDraining:
-		if m.ruleOn(RuleObject) && !m.objectIfMasterAlive(sender, p) {
+		if m.ruleOn(rule.Object) && !m.objectIfMasterAlive(sender, p) {
 			m.sendRateLimited(heartbeat.KindHeartbeat) // a master's heartbeat is its objection to the claim
 		}
 	case heartbeat.StateClaiming:
@@ -277,7 +278,7 @@ func (m *Machine) handleClaim(sender *peer, p *heartbeat.Packet) {
 			return
 		}
 		if m.masterSeemsAlive() && m.followed.Instance != sender.Instance && !p.Flags.Has(heartbeat.FlagRefused) {
-			if m.ruleOn(RuleRelay) {
+			if m.ruleOn(rule.Relay) {
 				// A slave's heartbeat is an objection too, because it names the live master.
 				m.sendRateLimited(heartbeat.KindHeartbeat)
 			}
@@ -288,13 +289,13 @@ func (m *Machine) handleClaim(sender *peer, p *heartbeat.Packet) {
 			}
 		}
 
-		if m.cfg.Quorum > 0 && !m.inTwoWayContact(sender) && m.ruleOn(RuleConfirmed) {
+		if m.cfg.Quorum > 0 && !m.inTwoWayContact(sender) && m.ruleOn(rule.Confirmed) {
 			return // the claimer may not receive any packets, and then cannot win
 		}
-		if sender.claimAttempts > 1 && m.ruleOn(RuleFailedClaim) {
+		if sender.claimAttempts > 1 && m.ruleOn(rule.FailedClaim) {
 			return // this peer's earlier claim has failed, so do not wait for another one
 		}
-		if m.ruleOn(RuleBackOff) {
+		if m.ruleOn(rule.BackOff) {
 			sender.backoffUntil = m.now + max(m.timers.Backoff, sender.Delay*3)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -89,7 +90,7 @@ func TestSlaveTakesTheSlotOfItsRank(t *testing.T) {
 		{"one peer goes first", 1, unchanged},
 		{"two peers go first", 2, func(r *rig) { r.c.Position = 2 }},
 		{"its turn belongs to an earlier schedule", 1, func(r *rig) { r.claimTurn = claimTurn{1, r.now} }},
-		{"the rule is off", 0, func(r *rig) { r.cfg.Off = RuleStagger }},
+		{"the rule is off", 0, func(r *rig) { r.cfg.Off = rule.Stagger }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
@@ -269,7 +270,7 @@ func TestOtherSlavesWaitForTheNamedSuccessor(t *testing.T) {
 		{"a successor was named", rigBackoff, unchanged},
 		{"none was named", 0, func(r *rig) { r.seeResignationFor(heartbeat.InstanceID{}, rigRecord(10)) }},
 		{"a later term has ended since", 0, func(r *rig) { r.followed.Epoch = r.lastTerm + 1 }},
-		{"the rule is off", 0, func(r *rig) { r.cfg.Off = RuleHeir }},
+		{"the rule is off", 0, func(r *rig) { r.cfg.Off = rule.Heir }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
@@ -309,7 +310,7 @@ func TestSlaveClaimsOnlyOnceItsOwnVoteIsFree(t *testing.T) {
 		{"a peer has the vote", rigPeerTimeout, unchanged},
 		{"it has the vote itself", 0, func(r *rig) { r.promise.to = r.cfg.Self }},
 		{"that peer has died", 0, (*rig).seeDeath},
-		{"the rule is off", 0, func(r *rig) { r.cfg.Off = RulePromise }},
+		{"the rule is off", 0, func(r *rig) { r.cfg.Off = rule.Promise }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
@@ -471,7 +472,7 @@ func TestMasterObjectsToAClaimWithOneHeartbeat(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the claim follows a silence", "to all", unchanged},
 		{"the claim follows a refusal", "to the claimer", (*rig).claimsAfterRefusal},
-		{"the rule is off", "", func(r *rig) { r.cfg.Off = RuleObject }},
+		{"the rule is off", "", func(r *rig) { r.cfg.Off = rule.Object }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
@@ -495,7 +496,7 @@ func TestSlaveObjectsToAClaimIfItKnowsThatTheMasterIsAlive(t *testing.T) {
 			r.b.streamOpen = true
 		}},
 		{"the claimer is that master", "", func(r *rig) { r.followed.Instance = r.c.Instance }},
-		{"the rule is off", "", func(r *rig) { r.cfg.Off = RuleRelay }},
+		{"the rule is off", "", func(r *rig) { r.cfg.Off = rule.Relay }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
@@ -528,12 +529,12 @@ func TestSlaveWaitsOnlyForAClaimThatMaySucceed(t *testing.T) {
 		{"the claimer cannot receive its votes", false, cannotGetVotes},
 		{"it cannot receive its votes, and that rule is off", true, func(r *rig) {
 			cannotGetVotes(r)
-			r.cfg.Off = RuleConfirmed
+			r.cfg.Off = rule.Confirmed
 		}},
 		{"the claimer has failed before", false, func(r *rig) { r.c.claimAttempts = 2 }},
 		{"it has failed before, and that rule is off", true, func(r *rig) {
 			r.c.claimAttempts = 2
-			r.cfg.Off = RuleFailedClaim
+			r.cfg.Off = rule.FailedClaim
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -3,6 +3,7 @@ package election
 import (
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -21,7 +22,7 @@ type voterChange struct {
 // A master that the listed voters did not elect replaces the whole list at once. That is the case after a forced
 // promotion, or if reinstalled machines or renamed containers have elected it.
 func (m *Machine) updateVoters() {
-	decides := m.state.Reigns() || (m.state == heartbeat.StateClaiming && !m.ruleOn(RuleByMaster))
+	decides := m.state.Reigns() || (m.state == heartbeat.StateClaiming && !m.ruleOn(rule.ByMaster))
 	if m.cfg.Quorum == 0 || (m.votersAgreed() && !decides) {
 		return
 	}
@@ -39,7 +40,7 @@ func (m *Machine) updateVoters() {
 		// An instance without a quorum stores no list of voters.
 		storing := m.sumVotes(func(p *peer) bool { return m.inTwoWayContact(p) && p.Traits.Has(heartbeat.TraitVoters) })
 		next = m.voters
-		if !m.state.Reigns() || !m.ruleOn(RuleAgreed) || storing < firstMasterVotes(next.Quorum) {
+		if !m.state.Reigns() || !m.ruleOn(rule.Agreed) || storing < firstMasterVotes(next.Quorum) {
 			return
 		}
 	case !m.needsVotes() || m.groupMajorityExpiresAt(m.term.firstSeq, m.term.epoch, true) <= m.now:
@@ -49,7 +50,7 @@ func (m *Machine) updateVoters() {
 			// Wait, because this master would lose its lease under a list that lacks the instances that vote for it.
 			return
 		}
-	case !own && m.ruleOn(RuleStamp):
+	case !own && m.ruleOn(rule.Stamp):
 		// A new master first republishes the list of voters under its own epoch. This cancels any change that
 		// its predecessor left unfinished.
 		next = m.voters
@@ -77,7 +78,7 @@ func (m *Machine) nextVoters(want heartbeat.Voters) heartbeat.Voters {
 		back := t.lastVoterChange.previousList
 		t.lastVoterChange = voterChange{}
 		return back
-	case !m.majorityStoredVoters() && m.ruleOn(RuleStep):
+	case !m.majorityStoredVoters() && m.ruleOn(rule.Step):
 		return m.voters
 	case want.Same(m.voters):
 		t.lastVoterChange = voterChange{}
@@ -91,7 +92,7 @@ func (m *Machine) nextVoters(want heartbeat.Voters) heartbeat.Voters {
 	next := m.voters.Step(want, func(v heartbeat.Voters) bool {
 		// The quorum is raised for a moment if a new voter is added before an old one is removed.
 		widens := v.Quorum > max(want.Quorum, m.voters.Quorum)
-		if widens && !m.ruleOn(RuleAddFirst) {
+		if widens && !m.ruleOn(rule.AddFirst) {
 			return false
 		}
 		return m.wouldKeepLease(v) && m.keepsCommittedRecords(v)
@@ -107,7 +108,7 @@ func (m *Machine) nextVoters(want heartbeat.Voters) heartbeat.Voters {
 // these two lists are in use, and their majorities overlap.
 func (m *leadership) mustUndoVoterChange() bool {
 	last := &m.term.lastVoterChange
-	if last.previousList.Quorum == 0 || !m.ruleOn(RuleTakeBack) || !m.wouldKeepLease(last.previousList) {
+	if last.previousList.Quorum == 0 || !m.ruleOn(rule.TakeBack) || !m.wouldKeepLease(last.previousList) {
 		return false
 	}
 	overdue := m.voters.Quorum > last.previousList.Quorum && m.now-last.at > m.timers.Down && !m.majorityStoredVoters()

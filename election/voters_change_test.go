@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -24,9 +25,9 @@ func TestOnlyAMasterChangesAnAgreedList(t *testing.T) {
 		{"a master", "3 of abcd, 5.4", func(r *rig) { r.lead(r.b, r.d) }},
 		{"a slave", "2 of abc, 5.3", unchanged},
 		{"a claimer", "2 of abc, 5.3", (*rig).announceOwnClaim},
-		{"a slave while the rule is off", "2 of abc, 5.3", func(r *rig) { r.cfg.Off = RuleByMaster }},
+		{"a slave while the rule is off", "2 of abc, 5.3", func(r *rig) { r.cfg.Off = rule.ByMaster }},
 		{"a claimer while the rule is off", "2 of abd, 6.0", func(r *rig) {
-			r.cfg.Off = RuleByMaster
+			r.cfg.Off = rule.ByMaster
 			r.announceOwnClaim()
 		}},
 	} {
@@ -45,7 +46,7 @@ func TestOnlyAMasterChangesAnAgreedList(t *testing.T) {
 func TestNewMasterFirstStoresThePresentListUnderItsEpoch(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the rule applies", "2 of abc, 6.0", unchanged},
-		{"it is off", "3 of abcd, 6.0", func(r *rig) { r.cfg.Off = RuleStamp }},
+		{"it is off", "3 of abcd, 6.0", func(r *rig) { r.cfg.Off = rule.Stamp }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
@@ -106,7 +107,7 @@ func TestMasterMakesTheFirstListOnceEnoughVotersCanStoreIt(t *testing.T) {
 			r.voters = heartbeat.Voters{}
 		}},
 		{"an instance without a quorum has no list", "0 of , 0.0", (*rig).dropQuorumSetting},
-		{"the rule is off", "2 of abc, 0.0", func(r *rig) { r.cfg.Off = RuleAgreed }},
+		{"the rule is off", "2 of abc, 0.0", func(r *rig) { r.cfg.Off = rule.Agreed }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
@@ -146,7 +147,7 @@ func TestStepOfTheVotersWaitsUntilItIsSafe(t *testing.T) {
 		{"no majority has stored the present list", waits, func(r *rig) { r.b.Voters.N-- }},
 		{"the rule for that is off", adds, func(r *rig) {
 			r.b.Voters.N--
-			r.cfg.Off = RuleStep
+			r.cfg.Off = rule.Step
 		}},
 		{"less than half a lease would remain", waits, func(r *rig) { r.grant(r.b, voteWithLittleLeaseLeft) }},
 		{"the new voter has the records", adds, func(r *rig) { haveRecords(r, r.cfg.Self, r.d.Instance) }},
@@ -159,7 +160,7 @@ func TestStepOfTheVotersWaitsUntilItIsSafe(t *testing.T) {
 			r.b.Wish = 0
 			haveRecords(r, r.d.Instance, e.Instance)
 		}},
-		{"the rule to add first is off", "2 of ab, 5.4", func(r *rig) { r.cfg.Off = RuleAddFirst }},
+		{"the rule to add first is off", "2 of ab, 5.4", func(r *rig) { r.cfg.Off = rule.AddFirst }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
@@ -201,7 +202,7 @@ func TestFailedStepOfTheVotersIsTakenBack(t *testing.T) {
 		}},
 		{"the rule is off", goesOn, func(r *rig) {
 			r.grant(r.d, voteWithLittleLeaseLeft)
-			r.cfg.Off = RuleTakeBack
+			r.cfg.Off = rule.TakeBack
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -258,9 +259,9 @@ func TestPacketThatMayAllowAStepOfTheVotersIsActedOnAtOnce(t *testing.T) {
 			r.incoming.Kind = heartbeat.KindLeave
 			r.dropAgreedVoters()
 		}},
-		{"a claimer waits too, even with RuleByMaster off", false, func(r *rig) {
+		{"a claimer waits too, even with rule.ByMaster off", false, func(r *rig) {
 			r.incoming.Kind = heartbeat.KindLeave
-			r.cfg.Off = RuleByMaster
+			r.cfg.Off = rule.ByMaster
 			r.announceOwnClaim()
 		}},
 	} {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -14,7 +15,7 @@ import (
 // is away. voters_change.go carries the changes out.
 
 // usesVoterList reports whether this instance agrees with the others on a list of voters, as it does with a quorum.
-func (m *membership) usesVoterList() bool { return m.cfg.Quorum > 0 && m.ruleOn(RuleAgreed) }
+func (m *membership) usesVoterList() bool { return m.cfg.Quorum > 0 && m.ruleOn(rule.Agreed) }
 
 // wantedVoters returns the list of voters that this instance would choose now. A slave uses it to predict what the
 // master will do. A silent voter stays on the list unless a running instance can replace it.
@@ -148,7 +149,7 @@ func (m *leadership) wantedQuorum(contenders []*peer) uint8 {
 func (m *leadership) seniority(p *peer) heartbeat.Version {
 	var first heartbeat.Version
 	switch {
-	case !m.votersAgreed() || !m.ruleOn(RuleSenior) || m.masterIgnoresSeniority():
+	case !m.votersAgreed() || !m.ruleOn(rule.Senior) || m.masterIgnoresSeniority():
 		return first
 	case !p.Seniority.Sent && m.isListedVoter(p), p.isWitness() && p.Promise.Instance == m.cfg.Self:
 		return first
@@ -260,7 +261,7 @@ const maxStopWait = 8 * time.Second
 // offerSeat announces that this voter is shutting down, so that another instance may replace it among the voters. The
 // offer lasts longer than Timers.Down, because an instance that has just started may not vote for that long.
 func (m *Machine) offerSeat() {
-	if m.offersSeat || !m.ruleOn(RulePassOn) {
+	if m.offersSeat || !m.ruleOn(rule.PassOn) {
 		return
 	}
 	if !m.usesVoterList() || !m.isAgreedVoter(m.self()) {

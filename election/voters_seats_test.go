@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -146,7 +147,7 @@ func TestSpareOfAnAgreedListVotesOnlyForAMaster(t *testing.T) {
 		{"a claimer asks", false, func(r *rig) { r.b.State = heartbeat.StateClaiming }},
 		{"no list is agreed", false, (*rig).dropAgreedVoters},
 		{"this instance is configured without votes", false, func(r *rig) { r.cfg.Votes = 0 }},
-		{"the rule is off", false, func(r *rig) { r.cfg.Off = RuleAgreed }},
+		{"the rule is off", false, func(r *rig) { r.cfg.Off = rule.Agreed }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
@@ -238,7 +239,7 @@ func TestSeniorityIsTheListThatFirstIncludedAVoter(t *testing.T) {
 			r.lead(r.d)
 		}},
 		{"no list is agreed", first, (*rig).dropAgreedVoters},
-		{"the rule is off", first, func(r *rig) { r.cfg.Off = RuleSenior }},
+		{"the rule is off", first, func(r *rig) { r.cfg.Off = rule.Senior }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
@@ -397,8 +398,8 @@ func TestOnlyAnAgreedVoterOffersItsSeatAndOnlyOnce(t *testing.T) {
 		}},
 		{"a spare", 0, func(r *rig) { r.storeEverywhere(votersNamed(2, "bcd")) }},
 		{"no list is agreed", 0, (*rig).dropAgreedVoters},
-		{"the rule to agree is off", 0, func(r *rig) { r.cfg.Off = RuleAgreed }},
-		{"the rule to pass the seat on is off", 0, func(r *rig) { r.cfg.Off = RulePassOn }},
+		{"the rule to agree is off", 0, func(r *rig) { r.cfg.Off = rule.Agreed }},
+		{"the rule to pass the seat on is off", 0, func(r *rig) { r.cfg.Off = rule.PassOn }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -27,7 +28,7 @@ func TestInstanceAnnouncesItsSeniorityOnlyIfItUsesAList(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it uses a list", true, unchanged},
 		{"it uses no quorum", false, func(r *rig) { r.cfg.Quorum = 0 }},
-		{"the rule is off", false, func(r *rig) { r.cfg.Off = RuleAgreed }},
+		{"the rule is off", false, func(r *rig) { r.cfg.Off = rule.Agreed }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
@@ -47,7 +48,7 @@ func TestFirstMasterOfUnknownVotersNeedsOneMoreVote(t *testing.T) {
 		{"the settings name the voters", 2, func(r *rig) { r.cfg.Voters = []heartbeat.NodeID{r.cfg.Node} }},
 		{"they name a database", 2, func(r *rig) { r.cfg.Store = true }},
 		{"the wait is over", 2, func(r *rig) { r.now += r.cfg.AloneWait }},
-		{"the rule is off", 2, func(r *rig) { r.cfg.Off = RuleFirst }},
+		{"the rule is off", 2, func(r *rig) { r.cfg.Off = rule.First }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -48,7 +49,7 @@ func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 	}
 
 	same := m.promise.to == p.Instance
-	free := same || !m.hasUnexpiredPromise() || !m.ruleOn(RulePromise)
+	free := same || !m.hasUnexpiredPromise() || !m.ruleOn(rule.Promise)
 	if m.state == heartbeat.StateClaiming && m.isForced() {
 		free = false // a vote would end the claim that the operator has ordered
 	}
@@ -57,12 +58,12 @@ func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 	// vote. A new vote goes only to an instance that receives our packets.
 	renewal := p.State.Reigns() && p.Asks == p.Epoch
 	last := m.lastCountableVote()
-	greater := p.Asks > last.epoch || last == storedVote{p.Asks, p.Instance} || !m.ruleOn(RuleEpoch)
-	heard := same || m.inTwoWayContact(sender) || !m.ruleOn(RuleConfirmed)
+	greater := p.Asks > last.epoch || last == storedVote{p.Asks, p.Instance} || !m.ruleOn(rule.Epoch)
+	heard := same || m.inTwoWayContact(sender) || !m.ruleOn(rule.Confirmed)
 
 	// A candidate gets no vote while this instance follows another master that is alive.
 	followsAnother := m.masterSeemsAlive() && m.followed.Instance != p.Instance
-	loyal := renewal || !followsAnother || !m.ruleOn(RuleObject)
+	loyal := renewal || !followsAnother || !m.ruleOn(rule.Object)
 
 	// A voter that has just restarted may still be bound by an earlier vote, so it must not elect a new master yet. It
 	// may renew its vote for the current master, because the master checks that it had this vote before (see
@@ -105,7 +106,7 @@ func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 		m.promise.saveSeq = m.requestSave()
 	}
 
-	if m.publishedVote().Instance == p.Instance && m.ruleOn(RuleAckAtOnce) {
+	if m.publishedVote().Instance == p.Instance && m.ruleOn(rule.AckAtOnce) {
 		m.sendTo(heartbeat.KindGrant, sender.addr)
 	}
 }
@@ -209,7 +210,7 @@ func (m *leadership) voteCountsFor(p *peer, epoch uint64) bool {
 	if m.state != heartbeat.StateClaiming {
 		return p.voteEpoch >= epoch
 	}
-	hasLaterList := m.voters.Older(&p.Voters) && m.ruleOn(RuleAgreed)
+	hasLaterList := m.voters.Older(&p.Voters) && m.ruleOn(rule.Agreed)
 	return p.voteEpoch == epoch && !hasLaterList
 }
 
@@ -325,7 +326,7 @@ func (m *leadership) awaitsStoredVotes() bool {
 // backOffForSuccessor keeps this slave from claiming while the successor that the master has named writes its claim to
 // disk. A slave does not wait like that for any other claimer.
 func (m *eligibility) backOffForSuccessor(sender *peer) {
-	named := m.masterResigned() && m.resignation.Heir == sender.Instance && m.ruleOn(RuleHeir)
+	named := m.masterResigned() && m.resignation.Heir == sender.Instance && m.ruleOn(rule.Heir)
 	storing := sender.State == heartbeat.StateClaiming && sender.Asks == 0 && !sender.Why().Has(heartbeat.ReasonDisk)
 	isFirstAndRecent := sender.claimAttempts == 1 && m.now < m.noMasterSince+maxDiskWait
 	if named && storing && isFirstAndRecent {

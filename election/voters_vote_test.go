@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -67,7 +68,7 @@ func TestClaimCountsOnlyVotesForItsEpochFromPeersWithoutANewerList(t *testing.T)
 		{"the voter has a newer list", false, func(r *rig) { r.b.Voters.N++ }},
 		{"the rule to agree on a list is off", true, func(r *rig) {
 			r.b.Voters.N++
-			r.cfg.Off = RuleAgreed
+			r.cfg.Off = rule.Agreed
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -251,9 +252,9 @@ func TestClaimIsGrantedOnlyByAnUnboundVoterForAGreaterEpoch(t *testing.T) {
 	bindToOther := func(r *rig) { r.promiseTo(r.c) }
 	followOther := func(r *rig) { r.follow(r.c) }
 	missOurPackets := func(r *rig) { r.deafen(r.b) }
-	without := func(rule Rules, arrange func(*rig)) func(*rig) {
+	without := func(off rule.Set, arrange func(*rig)) func(*rig) {
 		return func(r *rig) {
-			r.cfg.Off = rule
+			r.cfg.Off = off
 			arrange(r)
 		}
 	}
@@ -261,13 +262,13 @@ func TestClaimIsGrantedOnlyByAnUnboundVoterForAGreaterEpoch(t *testing.T) {
 	for _, c := range []rigCase[heartbeat.Kind]{
 		{"nothing is in the way", grant, unchanged},
 		{"the vote is promised to another", refusal, bindToOther},
-		{"the rule of one promise is off", grant, without(RulePromise, bindToOther)},
+		{"the rule of one promise is off", grant, without(rule.Promise, bindToOther)},
 		{"another master lives", refusal, followOther},
-		{"the rule to object is off", grant, without(RuleObject, followOther)},
+		{"the rule to object is off", grant, without(rule.Object, followOther)},
 
 		{"the epoch went to another", refusal, useEpoch},
-		{"the rule of greater epochs is off", grant, without(RuleEpoch, useEpoch)},
-		{"even then a packet must ask for the vote", noAnswer, without(RuleEpoch, func(r *rig) { r.b.Asks = 0 })},
+		{"the rule of greater epochs is off", grant, without(rule.Epoch, useEpoch)},
+		{"even then a packet must ask for the vote", noAnswer, without(rule.Epoch, func(r *rig) { r.b.Asks = 0 })},
 		{"the epoch went to this claimer", grant, func(r *rig) {
 			useEpoch(r)
 			r.disk.GrantedTo = r.b.Instance
@@ -283,7 +284,7 @@ func TestClaimIsGrantedOnlyByAnUnboundVoterForAGreaterEpoch(t *testing.T) {
 		}},
 
 		{"the claimer misses our packets", refusal, missOurPackets},
-		{"the rule of confirmed peers is off", grant, without(RuleConfirmed, missOurPackets)},
+		{"the rule of confirmed peers is off", grant, without(rule.Confirmed, missOurPackets)},
 		{"it misses them, but has the vote already", grant, func(r *rig) {
 			missOurPackets(r)
 			r.promiseTo(r.b)
@@ -332,7 +333,7 @@ func TestGrantIsSentAtOnceOnlyIfItIsStored(t *testing.T) {
 		{"it is stored", heartbeat.KindGrant, store},
 		{"the rule is off", noAnswer, func(r *rig) {
 			store(r)
-			r.cfg.Off = RuleAckAtOnce
+			r.cfg.Off = rule.AckAtOnce
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -419,7 +420,7 @@ func TestSlaveBacksOffWhileTheNamedSuccessorStoresItsFirstClaim(t *testing.T) {
 		{"it reports a faulty disk", false, func(r *rig) { r.b.Reasons = heartbeat.ReasonDisk }},
 		{"its first claim has failed", false, func(r *rig) { r.b.claimAttempts = 2 }},
 		{"it has taken too long", false, func(r *rig) { r.now += maxDiskWait }},
-		{"the rule is off", false, func(r *rig) { r.cfg.Off = RuleHeir }},
+		{"the rule is off", false, func(r *rig) { r.cfg.Off = rule.Heir }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -331,7 +332,7 @@ func TestSilentMemberThatIsDeclaredGoneIsNotMissed(t *testing.T) {
 	}
 }
 
-func without(r election.Rules) option {
+func without(r rule.Set) option {
 	return func(c *election.Config, _ *election.State) { c.Off = r }
 }
 
@@ -414,7 +415,7 @@ func TestVoteIsBoundForTheTimeoutOfTheClaimer(t *testing.T) {
 }
 
 // This slave has voted for its master m of the epoch 7. A rival gets the vote only after news that this term is over.
-// RuleObject is off, so that only the earlier vote can be in the way.
+// rule.Object is off, so that only the earlier vote can be in the way.
 func TestVoteIsFreedWhenItsTermOrClaimHasEnded(t *testing.T) {
 	for name, c := range map[string]struct {
 		say  func(m, rival *fake)
@@ -429,7 +430,7 @@ func TestVoteIsFreedWhenItsTermOrClaimHasEnded(t *testing.T) {
 		"a resignation":      {func(m, rival *fake) { rival.send(heartbeat.KindHeartbeat, resignsAt(m, 7)) }, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, n, m := slaveWithMaster(t, quorum(2), without(election.RuleObject))
+			w, n, m := slaveWithMaster(t, quorum(2), without(rule.Object))
 			rival := w.fake(low)
 			rival.p.Quorum = 2
 			rival.send(heartbeat.KindHeartbeat)

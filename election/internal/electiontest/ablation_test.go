@@ -83,7 +83,7 @@ func invariants(r *Report) string {
 
 // TestRulesHaveNames finds rules of package election that no ablation covers.
 func TestRulesHaveNames(t *testing.T) {
-	f, err := parser.ParseFile(token.NewFileSet(), filepath.Join("..", "rules.go"), nil, 0)
+	f, err := parser.ParseFile(token.NewFileSet(), filepath.Join("..", "rule", "rule.go"), nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func TestRulesHaveNames(t *testing.T) {
 	ast.Inspect(f, func(n ast.Node) bool {
 		if v, ok := n.(*ast.ValueSpec); ok {
 			for _, name := range v.Names {
-				want = append(want, kebab(strings.TrimPrefix(name.Name, "Rule")))
+				want = append(want, kebab(name.Name))
 			}
 		}
 		return true
@@ -107,7 +107,7 @@ func TestRulesHaveNames(t *testing.T) {
 		got = append(got, r.name)
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("rules here:     %v\nin election/rules.go: %v", got, want)
+		t.Errorf("rules here:     %v\nin package rule: %v", got, want)
 	}
 	files, err := os.ReadDir(filepath.Join("testdata", "ablations"))
 	if err != nil {

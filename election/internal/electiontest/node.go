@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -170,7 +171,7 @@ func (n *node) start() {
 		}
 	}
 	if n.spec.NoList {
-		cfg.Off |= election.RuleAgreed | election.RuleFirst
+		cfg.Off |= rule.Agreed | rule.First
 	}
 	if s.caches() {
 		cfg.Cache = addr(n.i)

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 )
 
 // Lack is a set of the things around the machine that a scenario can do without.
@@ -21,78 +21,78 @@ const (
 )
 
 // rule names one thing that can be switched off.
-type rule struct {
+type namedRule struct {
 	name string
-	off  election.Rules
+	off  rule.Set
 	lack Lack
 }
 
 // rules are those of package election by their names in scenarios, then what
 // lies around the machine.
-var rules = []rule{
-	{name: "listen", off: election.RuleListen},
-	{name: "window", off: election.RuleWindow},
-	{name: "object", off: election.RuleObject},
-	{name: "relay", off: election.RuleRelay},
-	{name: "stagger", off: election.RuleStagger},
-	{name: "back-off", off: election.RuleBackOff},
-	{name: "crossed", off: election.RuleCrossed},
-	{name: "guard", off: election.RuleGuard},
-	{name: "lease", off: election.RuleLease},
-	{name: "stall", off: election.RuleStall},
-	{name: "yield", off: election.RuleYield},
-	{name: "mute", off: election.RuleMute},
-	{name: "deaf", off: election.RuleDeaf},
-	{name: "isolation", off: election.RuleIsolation},
-	{name: "sequence", off: election.RuleSequence},
-	{name: "promise", off: election.RulePromise},
-	{name: "epoch", off: election.RuleEpoch},
-	{name: "embargo", off: election.RuleEmbargo},
-	{name: "save-first", off: election.RuleSaveFirst},
-	{name: "confirmed", off: election.RuleConfirmed},
-	{name: "raise", off: election.RuleRaise},
-	{name: "re-epoch", off: election.RuleReEpoch},
-	{name: "stop-first", off: election.RuleStopFirst},
-	{name: "ack-at-once", off: election.RuleAckAtOnce},
-	{name: "heir", off: election.RuleHeir},
-	{name: "opening", off: election.RuleOpening},
-	{name: "obituary", off: election.RuleObituary},
-	{name: "goodbye", off: election.RuleGoodbye},
-	{name: "clone", off: election.RuleClone},
-	{name: "agreed", off: election.RuleAgreed},
-	{name: "failed-claim", off: election.RuleFailedClaim},
-	{name: "sure", off: election.RuleSure},
-	{name: "behind", off: election.RuleBehind},
-	{name: "seal", off: election.RuleSeal},
-	{name: "refusal", off: election.RuleRefusal},
-	{name: "object-refused", off: election.RuleObjectRefused},
-	{name: "unicast", off: election.RuleUnicast},
-	{name: "alone", off: election.RuleAlone},
-	{name: "lone", off: election.RuleLone},
-	{name: "shared", off: election.RuleShared},
-	{name: "ask", off: election.RuleAsk},
-	{name: "whole", off: election.RuleWhole},
-	{name: "forced", off: election.RuleForced},
-	{name: "first", off: election.RuleFirst},
-	{name: "by-master", off: election.RuleByMaster},
-	{name: "step", off: election.RuleStep},
-	{name: "stamp", off: election.RuleStamp},
-	{name: "holders", off: election.RuleHolders},
-	{name: "proof", off: election.RuleProof},
-	{name: "intact", off: election.RuleIntact},
-	{name: "catch-up", off: election.RuleCatchUp},
-	{name: "loan", off: election.RuleLoan},
-	{name: "loan-first", off: election.RuleLoanFirst},
-	{name: "own-copy", off: election.RuleOwnCopy},
-	{name: "return", off: election.RuleReturn},
-	{name: "add-first", off: election.RuleAddFirst},
-	{name: "take-back", off: election.RuleTakeBack},
-	{name: "senior", off: election.RuleSenior},
-	{name: "pass-on", off: election.RulePassOn},
-	{name: "separate", off: election.RuleSeparate},
-	{name: "restored", off: election.RuleRestored},
-	{name: "founding", off: election.RuleFounding},
-	{name: "stranger", off: election.RuleStranger},
+var rules = []namedRule{
+	{name: "listen", off: rule.Listen},
+	{name: "window", off: rule.Window},
+	{name: "object", off: rule.Object},
+	{name: "relay", off: rule.Relay},
+	{name: "stagger", off: rule.Stagger},
+	{name: "back-off", off: rule.BackOff},
+	{name: "crossed", off: rule.Crossed},
+	{name: "guard", off: rule.Guard},
+	{name: "lease", off: rule.Lease},
+	{name: "stall", off: rule.Stall},
+	{name: "yield", off: rule.Yield},
+	{name: "mute", off: rule.Mute},
+	{name: "deaf", off: rule.Deaf},
+	{name: "isolation", off: rule.Isolation},
+	{name: "sequence", off: rule.Sequence},
+	{name: "promise", off: rule.Promise},
+	{name: "epoch", off: rule.Epoch},
+	{name: "embargo", off: rule.Embargo},
+	{name: "save-first", off: rule.SaveFirst},
+	{name: "confirmed", off: rule.Confirmed},
+	{name: "raise", off: rule.Raise},
+	{name: "re-epoch", off: rule.ReEpoch},
+	{name: "stop-first", off: rule.StopFirst},
+	{name: "ack-at-once", off: rule.AckAtOnce},
+	{name: "heir", off: rule.Heir},
+	{name: "opening", off: rule.Opening},
+	{name: "obituary", off: rule.Obituary},
+	{name: "goodbye", off: rule.Goodbye},
+	{name: "clone", off: rule.Clone},
+	{name: "agreed", off: rule.Agreed},
+	{name: "failed-claim", off: rule.FailedClaim},
+	{name: "sure", off: rule.Sure},
+	{name: "behind", off: rule.Behind},
+	{name: "seal", off: rule.Seal},
+	{name: "refusal", off: rule.Refusal},
+	{name: "object-refused", off: rule.ObjectRefused},
+	{name: "unicast", off: rule.Unicast},
+	{name: "alone", off: rule.Alone},
+	{name: "lone", off: rule.Lone},
+	{name: "shared", off: rule.Shared},
+	{name: "ask", off: rule.Ask},
+	{name: "whole", off: rule.Whole},
+	{name: "forced", off: rule.Forced},
+	{name: "first", off: rule.First},
+	{name: "by-master", off: rule.ByMaster},
+	{name: "step", off: rule.Step},
+	{name: "stamp", off: rule.Stamp},
+	{name: "holders", off: rule.Holders},
+	{name: "proof", off: rule.Proof},
+	{name: "intact", off: rule.Intact},
+	{name: "catch-up", off: rule.CatchUp},
+	{name: "loan", off: rule.Loan},
+	{name: "loan-first", off: rule.LoanFirst},
+	{name: "own-copy", off: rule.OwnCopy},
+	{name: "return", off: rule.Return},
+	{name: "add-first", off: rule.AddFirst},
+	{name: "take-back", off: rule.TakeBack},
+	{name: "senior", off: rule.Senior},
+	{name: "pass-on", off: rule.PassOn},
+	{name: "separate", off: rule.Separate},
+	{name: "restored", off: rule.Restored},
+	{name: "founding", off: rule.Founding},
+	{name: "stranger", off: rule.Stranger},
 	{name: "memory", lack: LackMemory},
 	{name: "keeper", lack: LackKeeper},
 	{name: "pull-seal", lack: LackPullSeal},
@@ -100,13 +100,13 @@ var rules = []rule{
 	{name: "own-term", lack: LackOwnTerm},
 }
 
-func findRule(name string) (rule, error) {
+func findRule(name string) (namedRule, error) {
 	for _, r := range rules {
 		if r.name == name {
 			return r, nil
 		}
 	}
-	return rule{}, fmt.Errorf("no rule is called %q", name)
+	return namedRule{}, fmt.Errorf("no rule is called %q", name)
 }
 
 // Without returns a copy of the scenario in which the named rule does not hold.
@@ -125,7 +125,7 @@ func (s *Scenario) Without(name string) (*Scenario, error) {
 func (s *Scenario) switchOff(names []string) error {
 	for _, name := range names {
 		if n, err := strconv.ParseUint(name, 0, 64); err == nil {
-			s.Off |= election.Rules(n)
+			s.Off |= rule.Set(n)
 			continue
 		}
 		r, err := findRule(name)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 
@@ -23,7 +23,7 @@ type Scenario struct {
 	WorkEnd     time.Duration // longest time the work needs to stop in a planned hand-over
 	Jobs        time.Duration // longest time that a hand-over waits for a job; 0 = the work has no jobs
 	Key         bool          // sign the packets
-	Off         election.Rules
+	Off         rule.Set
 	Lacks       Lack
 	Rule        string // the rule that this scenario shows to matter, if it does that
 	Missed      string // and the invariant that is violated without it
