@@ -13,7 +13,7 @@ import (
 // machine reads the register on which the restored cluster depends, only one of the two can run the service, and the
 // restored cluster may go on. See PROTOCOL.md §6.11.
 
-// databaseNode identifies the witness database in lists of voters. It equals witness.Node.
+// databaseNode identifies the witness database in lists of voters. It equals dbvote.Node.
 var databaseNode = heartbeat.NewNodeID("", "(witness)")
 
 // databaseIDOf returns the id under which an instance lists its witness database in Packet.Heard. Package witness

@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/backoff"
+	"github.com/interlok-ha/interlok-ha/internal/dbvote"
 	"github.com/interlok-ha/interlok-ha/internal/schemes"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
@@ -58,9 +59,9 @@ type witnessSender struct {
 	sent         chan struct{} // receives a value each time a heartbeat was sent
 
 	mu       sync.Mutex // guards the fields below
-	voter    *witness.Voter
-	reported witness.Forgetting // counts of writes that the database had forgotten at the last check
-	forgotAt time.Time          // when the database was last seen to have forgotten writes
+	voter    *dbvote.Voter
+	reported dbvote.Forgetting // counts of writes that the database had forgotten at the last check
+	forgotAt time.Time         // when the database was last seen to have forgotten writes
 	streak   writeStreak
 }
 
@@ -91,7 +92,7 @@ func (n *Node) openWitness() error {
 	// The file remembers the id of the witness's row in the database from the last run. If it is missing, other
 	// instances have to confirm that id.
 	register, _, _ := smallfile.Read(w.registerFile)
-	w.voter = witness.NewVoter(witness.Config{
+	w.voter = dbvote.NewVoter(dbvote.Config{
 		Self:     n.id,
 		Delay:    e.Delay,
 		Retries:  e.Retries,
@@ -219,7 +220,7 @@ func (w *witnessSender) lastForgot() time.Time {
 
 // query sends one request to the witness's database. The election treats the witness like a peer, so the answer
 // is returned as a heartbeat packet. The result is nil if the witness cannot vote now.
-func (w *witnessSender) query(ctx context.Context, call witness.Call) *heartbeat.Packet {
+func (w *witnessSender) query(ctx context.Context, call dbvote.Call) *heartbeat.Packet {
 	ctx, cancel := context.WithTimeout(ctx, w.voter.Patience())
 	defer cancel()
 	st, err := call.Do(ctx, w.store)

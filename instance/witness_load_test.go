@@ -8,6 +8,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/internal/backoff"
+	"github.com/interlok-ha/interlok-ha/internal/dbvote"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 
@@ -33,7 +34,7 @@ func TestWitnessDemand(t *testing.T) {
 	} {
 		v := election.View{Votes: 2, Needed: 2, Peers: []election.PeerView{
 			{Addr: netip.MustParseAddrPort("192.0.2.2:2710"), Confirmed: true, Votes: 1, Age: step.silence},
-			{Name: witness.Name, Confirmed: true, Votes: 1},
+			{Name: dbvote.Name, Confirmed: true, Votes: 1},
 		}}
 		if got := d.update(&s, v, step.reloads); got != step.want {
 			t.Errorf("%s: got %+v, want %+v", step.what, got, step.want)

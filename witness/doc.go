@@ -4,14 +4,6 @@
 // The database can be the PostgreSQL that the service uses anyway. Two machines and such a witness have three votes, so
 // there is at most one master, even when the network splits (PROTOCOL.md §6.8).
 //
-// The database keeps one value, the [register], which names the instance that has the witness's vote. To get
-// the vote, an instance writes itself into the register. It keeps the vote only while it can be sure that no
-// other instance has overwritten the register.
-//
-// [Voter] implements this rule as a state machine without a clock, goroutine or socket. Its inputs are this
-// instance's heartbeats and the database's answers. Its outputs are database requests and synthetic
-// heartbeats, which make the witness look like one more instance.
-//
 // [Store] is the interface for a database. The packages etcd, mysql and postgres implement it.
 package witness
 

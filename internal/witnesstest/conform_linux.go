@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/dbvote"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 
@@ -103,7 +104,7 @@ func Open(t *testing.T, url, cluster string) witness.Store {
 func try(t *testing.T, store witness.Store, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
-	_, err := witness.Look(ctx, store)
+	_, err := dbvote.Look(ctx, store)
 	return err
 }
 

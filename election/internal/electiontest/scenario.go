@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
-	"github.com/interlok-ha/interlok-ha/witness"
+	"github.com/interlok-ha/interlok-ha/internal/dbvote"
 )
 
 // Scenario is one run: who takes part, over which network, and what happens.
@@ -35,8 +35,8 @@ type Scenario struct {
 	PromoteWait time.Duration
 	Alone       time.Duration
 	Loopback    bool
-	Store       bool          // a store is one voter more
-	StoreOff    witness.Rules // of that voter
+	Store       bool         // a store is one voter more
+	StoreOff    dbvote.Rules // of that voter
 	Actions     []Action
 }
 
@@ -235,7 +235,7 @@ func (s *Scenario) line(f []string) (err error) {
 	case "storeoff":
 		var off uint64
 		off, err = strconv.ParseUint(f[1], 0, 16)
-		s.StoreOff = witness.Rules(off)
+		s.StoreOff = dbvote.Rules(off)
 	case "length":
 		s.Length, err = time.ParseDuration(f[1])
 	case "key":

@@ -10,6 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/dbvote"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 
@@ -30,8 +31,8 @@ type store struct {
 	writeTime   time.Duration // how long a write locks the register
 	lockedUntil time.Duration // when the last of the waiting writes ends
 
-	holds bool           // Writes that end a loan are held up.
-	held  []witness.Call // These writes have been held up.
+	holds bool          // Writes that end a loan are held up.
+	held  []dbvote.Call // These writes have been held up.
 }
 
 // hasLoan reports whether a value of the register names a borrower.
@@ -41,13 +42,13 @@ func newStore(s *sim) *store {
 	at := witness.State{Life: "0", Server: "first"}
 	st := &store{s: s, at: at, slow: 10 * time.Millisecond, cut: map[string]bool{}}
 	if s.sc.Quorum == 1 { // the store alone decides: an operator has made the register
-		st.at.Value = witness.New("sim", st.at)
+		st.at.Value = dbvote.New("sim", st.at)
 	}
 	return st
 }
 
 // swap does what is asked when it gets there.
-func (st *store) swap(c witness.Call) witness.State {
+func (st *store) swap(c dbvote.Call) witness.State {
 	if c.New != "" && st.at.Value == c.Old {
 		st.history = append(st.history, st.at.Value)
 		st.at.Value = c.New
@@ -57,7 +58,7 @@ func (st *store) swap(c witness.Call) witness.State {
 
 // commitTime returns when a call that arrives at the given time is done. Writes wait for each other. A read does not
 // wait, and neither does a test write for a value that the store does not have.
-func (st *store) commitTime(c witness.Call, arrival time.Duration) time.Duration {
+func (st *store) commitTime(c dbvote.Call, arrival time.Duration) time.Duration {
 	takesLock := c.Old != c.New || (c.Writes() && c.Old == st.at.Value)
 	if st.writeTime == 0 || !takesLock {
 		return arrival
@@ -66,10 +67,10 @@ func (st *store) commitTime(c witness.Call, arrival time.Duration) time.Duration
 	return st.lockedUntil
 }
 
-// Read, Swap and Close are what witness.Init needs.
+// Read, Swap and Close are what dbvote.Init needs.
 func (st *store) Read(context.Context) (witness.State, error) { return st.at, nil }
 func (st *store) Swap(_ context.Context, old, value string) (witness.State, error) {
-	return st.swap(witness.Call{Old: old, New: value}), nil
+	return st.swap(dbvote.Call{Old: old, New: value}), nil
 }
 func (st *store) Close() error { return nil }
 
@@ -162,14 +163,14 @@ func (st *store) act(verb string, nodes []*node) {
 		if len(nodes) > 0 {
 			st = nodes[0].asker.store
 		}
-		_, _ = witness.Init(context.Background(), st)
+		_, _ = dbvote.Init(context.Background(), st)
 	}
 }
 
 // asker asks the store for one node: one call at a time, each with a deadline.
 type asker struct {
 	n     *node
-	v     *witness.Voter
+	v     *dbvote.Voter
 	store *store
 	call  int // numbers the calls
 	busy  bool
@@ -178,7 +179,7 @@ type asker struct {
 }
 
 func newAsker(n *node, cfg *election.Config) *asker {
-	voter := witness.NewVoter(witness.Config{
+	voter := dbvote.NewVoter(dbvote.Config{
 		Self:     cfg.Self,
 		Delay:    cfg.Delay,
 		Retries:  cfg.Retries,

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/dbvote"
 	"github.com/interlok-ha/interlok-ha/test/effort"
-	"github.com/interlok-ha/interlok-ha/witness"
 )
 
 var storeHours = flag.Float64("storehours", 0.1, "virtual hours of chaos with each kind of faulty store")
@@ -81,17 +81,26 @@ func TestStoreChaos(t *testing.T) {
 func TestStoreRules(t *testing.T) {
 	for _, c := range effort.Every(4, []struct {
 		name, missed string // the invariants
-		rule         witness.Rules
+		rule         dbvote.Rules
 		text         string
 	}{
-		{"wait", "S1", witness.RuleWait, "node a position=1\nnode b retries=2\n0s start all\n30s cut a=b\n60s store cut a\n70s crash b"},
-		{"gap", "S1", witness.RuleGap, "node a position=1\nnode b\n0s start all\n30s cut a=b\n50s store cut b\n50s store stall\n60s store back\n60s store ok\n60s store cut a\n70s crash b"},
-		{"own", "S1 S2", witness.RuleOwn, "node a position=1\nnode b\n0s start all\n30s cut a=b\n40s store stall\n40s store cut a\n60s store back\n60s store ok\n60s store cut b\n70s crash b"},
-		{"epoch", "S2", witness.RuleEpoch, "node a position=1\nnode b\n0s start all\n30s slowdisk b 60s\n30s cut a=b\n30s store cut b\n40s crash a\n41s start a\n55s store ok\n60s crash a\n120s crash b"},
-		{"life", "S2", witness.RuleLife, "node a position=1\nnode b\n0s start all\n30s sick b\n30s cut a=b\n30s store cut b\n31s store stall\n31s crash a\n32s start a\n40s crash a\n41s start a\n55s crash a\n55s store failover\n55s store ok\n55s well b\n70s crash b"},
-		{"unknown", "S1", witness.RuleUnknown, "node a position=1\nnode b\n0s start all\n30s cut a=b\n40s store cut a\n60s crash b"},
-		{"identity", "S1", witness.RuleIdentity, "node a position=1\nnode b\n0s start all\n0s store other b\n30s cut a=b\n60s crash b"},
-		{"copy", "S1", witness.RuleIdentity,
+		{"wait", "S1", dbvote.RuleWait, "node a position=1\nnode b retries=2\n0s start all\n" +
+			"30s cut a=b\n60s store cut a\n70s crash b"},
+		{"gap", "S1", dbvote.RuleGap, "node a position=1\nnode b\n0s start all\n30s cut a=b\n" +
+			"50s store cut b\n50s store stall\n60s store back\n60s store ok\n60s store cut a\n70s crash b"},
+		{"own", "S1 S2", dbvote.RuleOwn, "node a position=1\nnode b\n0s start all\n30s cut a=b\n" +
+			"40s store stall\n40s store cut a\n60s store back\n60s store ok\n60s store cut b\n70s crash b"},
+		{"epoch", "S2", dbvote.RuleEpoch, "node a position=1\nnode b\n0s start all\n" +
+			"30s slowdisk b 60s\n30s cut a=b\n30s store cut b\n40s crash a\n41s start a\n55s store ok\n" +
+			"60s crash a\n120s crash b"},
+		{"life", "S2", dbvote.RuleLife, "node a position=1\nnode b\n0s start all\n30s sick b\n" +
+			"30s cut a=b\n30s store cut b\n31s store stall\n31s crash a\n32s start a\n40s crash a\n41s start a\n" +
+			"55s crash a\n55s store failover\n55s store ok\n55s well b\n70s crash b"},
+		{"unknown", "S1", dbvote.RuleUnknown, "node a position=1\nnode b\n0s start all\n30s cut a=b\n" +
+			"40s store cut a\n60s crash b"},
+		{"identity", "S1", dbvote.RuleIdentity, "node a position=1\nnode b\n0s start all\n0s store other b\n" +
+			"30s cut a=b\n60s crash b"},
+		{"copy", "S1", dbvote.RuleIdentity,
 			"node a position=1\nnode b\n0s start all\n30s store copy b\n30s cut a=b\n60s crash b"},
 	}) {
 		t.Run(c.name, func(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/dbvote"
 	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/test/lab"
@@ -62,13 +63,13 @@ func TestRegistersKeepTheirVotes(t *testing.T) {
 			}
 			db := &database{witness.State{Value: value, Life: want.Life, Server: want.Server}}
 
-			said, err := witness.Look(t.Context(), db)
+			said, err := dbvote.Look(t.Context(), db)
 			if err != nil || !strings.Contains(shell.Target{}.Sprint(said), want.Holder) {
 				t.Errorf("Look = %v, %v, want the holder %s", said, err, want.Holder)
 			}
 
 			// Init decodes the register and writes it again.
-			_, err = witness.Init(t.Context(), db)
+			_, err = dbvote.Init(t.Context(), db)
 			if got := parseRegister(t, db.Value); err != nil || got != want {
 				t.Errorf("Init leaves %+v and the error %v, want %+v", got, err, want)
 			}
@@ -88,8 +89,8 @@ func TestRegistersNameTheirMaster(t *testing.T) {
 				wantEpoch = 0
 			}
 
-			voter := witness.NewVoter(witness.Config{Delay: time.Second, Retries: 3, Quorum: 2, Register: r.ID})
-			voter.Answered(0, witness.Call{}, witness.State{Value: value, Life: r.Life, Server: r.Server}, nil)
+			voter := dbvote.NewVoter(dbvote.Config{Delay: time.Second, Retries: 3, Quorum: 2, Register: r.ID})
+			voter.Answered(0, dbvote.Call{}, witness.State{Value: value, Life: r.Life, Server: r.Server}, nil)
 			if _, name, epoch := voter.Master(); name != r.Name || epoch != wantEpoch {
 				t.Errorf("the master is %q in the epoch %d, want %q in %d", name, epoch, r.Name, wantEpoch)
 			}

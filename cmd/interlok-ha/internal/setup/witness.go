@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/instance"
+	"github.com/interlok-ha/interlok-ha/internal/dbvote"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
-	"github.com/interlok-ha/interlok-ha/witness"
 )
 
 // This file has the checks about a witness database.
@@ -72,7 +72,7 @@ func (s Site) witnessAnswers(ctx context.Context) []Finding {
 	defer cancel()
 	store, err := instance.OpenWitness(s.Settings)
 	if err == nil {
-		_, err = witness.Look(ctx, store)
+		_, err = dbvote.Look(ctx, store)
 		_ = store.Close()
 	}
 

@@ -1,4 +1,4 @@
-package witness
+package dbvote
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/witness"
 )
 
 // machine is one instance, its clock, and the store that it asks.
@@ -16,7 +17,7 @@ type machine struct {
 	t   *testing.T
 	v   *Voter
 	id  heartbeat.InstanceID
-	at  *State
+	at  *witness.State
 	now time.Duration
 	seq uint64
 
@@ -24,7 +25,7 @@ type machine struct {
 	word   heartbeat.CopyFlags // what its packets say about a loan
 }
 
-func newMachine(t *testing.T, name byte, at *State, register string) *machine {
+func newMachine(t *testing.T, name byte, at *witness.State, register string) *machine {
 	id := heartbeat.InstanceID{name}
 	return &machine{t: t, id: id, at: at, now: time.Hour, v: NewVoter(Config{Self: id, Delay: time.Second, Retries: 5, Quorum: 2, Register: register})}
 }
@@ -69,7 +70,7 @@ func (m *machine) asks() (said *heartbeat.Packet) {
 	}
 }
 
-func (m *machine) does(c Call) State {
+func (m *machine) does(c Call) witness.State {
 	if c.New != "" && m.at.Value == c.Old {
 		m.at.Value = c.New
 	}
@@ -94,7 +95,7 @@ func (m *machine) passes(d time.Duration) {
 // TestIntroduced: a master that hears another makes a register. It has a vote once it is one of the
 // voters, for those that look at the same store.
 func TestIntroduced(t *testing.T) {
-	at := &State{}
+	at := &witness.State{}
 	a, b := newMachine(t, 'a', at, ""), newMachine(t, 'b', at, "")
 	a.sends(1, true)
 	if said := a.asks(); said != nil || at.Value != "" {
@@ -119,7 +120,7 @@ func TestIntroduced(t *testing.T) {
 	if b.passes(6 * time.Second); b.v.Register() == "" || b.v.Register() != a.v.Register() {
 		t.Errorf("a knows register %q, b %q", a.v.Register(), b.v.Register())
 	}
-	*at = State{Value: `{"id":"other"}`}
+	*at = witness.State{Value: `{"id":"other"}`}
 	b.sends(2, false)
 	if b.passes(10 * time.Second); parse(at.Value).Holder != "" {
 		t.Error("it asks a register that is no voter")
@@ -129,7 +130,7 @@ func TestIntroduced(t *testing.T) {
 // TestEmptyStore: an instance that is pointed at an empty store still knows its
 // register afterwards.
 func TestEmptyStore(t *testing.T) {
-	at := &State{}
+	at := &witness.State{}
 	a := newMachine(t, 'a', at, "x")
 	a.sends(0, false)
 	if a.passes(time.Second); a.v.Register() != "x" {
@@ -140,7 +141,7 @@ func TestEmptyStore(t *testing.T) {
 // TestAnswersItsPacket: a vote counts from when the packet left that the store
 // was asked with, whatever was sent since.
 func TestAnswersItsPacket(t *testing.T) {
-	at := &State{Value: New("x", State{})}
+	at := &witness.State{Value: New("x", witness.State{})}
 	a := newMachine(t, 'a', at, "")
 	a.passes(6 * time.Second)
 	a.sends(1, false)
@@ -157,12 +158,12 @@ func TestAnswersItsPacket(t *testing.T) {
 // TestLateSwap: a swap that is done after its deadline gives no vote, and the
 // next one goes on from it.
 func TestLateSwap(t *testing.T) {
-	at := &State{Value: New("x", State{})}
+	at := &witness.State{Value: New("x", witness.State{})}
 	a := newMachine(t, 'a', at, "")
 	a.passes(6 * time.Second)
 	a.sends(1, false)
 	c := a.call()
-	if said := a.v.Answered(a.now, c, State{}, errors.New("deadline")); said != nil {
+	if said := a.v.Answered(a.now, c, witness.State{}, errors.New("deadline")); said != nil {
 		t.Errorf("it said %+v", said)
 	}
 	a.does(c)
@@ -179,7 +180,7 @@ func TestLateSwap(t *testing.T) {
 // TestNewRegister: who may hold the vote keeps it for its time, also when the
 // register is made anew.
 func TestNewRegister(t *testing.T) {
-	at := &State{Value: New("x", State{})}
+	at := &witness.State{Value: New("x", witness.State{})}
 	a, b := newMachine(t, 'a', at, ""), newMachine(t, 'b', at, "")
 	a.passes(6 * time.Second)
 	a.sends(7, false)
@@ -197,7 +198,7 @@ func TestNewRegister(t *testing.T) {
 
 // TestBrokenStore: one that does not do what it says is an error, not a loop.
 func TestBrokenStore(t *testing.T) {
-	at := &State{Value: New("x", State{})}
+	at := &witness.State{Value: New("x", witness.State{})}
 	a := newMachine(t, 'a', at, "")
 	a.passes(6 * time.Second)
 	a.sends(1, false)
@@ -210,11 +211,13 @@ func TestBrokenStore(t *testing.T) {
 }
 
 // fixed is a store that holds one value.
-type fixed State
+type fixed witness.State
 
-func (f fixed) Read(context.Context) (State, error)                 { return State(f), nil }
-func (f fixed) Swap(context.Context, string, string) (State, error) { return State(f), nil }
-func (fixed) Close() error                                          { return nil }
+func (f fixed) Read(context.Context) (witness.State, error) { return witness.State(f), nil }
+func (f fixed) Swap(context.Context, string, string) (witness.State, error) {
+	return witness.State(f), nil
+}
+func (fixed) Close() error { return nil }
 
 // The epoch that people are told is the master's; the greatest granted one may be
 // 1000 more after a restart of the store.
@@ -228,11 +231,11 @@ func TestLook(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	f.Add(New("x", State{Value: `{"id":"y","epoch":7}`, Life: "1"}))
+	f.Add(New("x", witness.State{Value: `{"id":"y","epoch":7}`, Life: "1"}))
 	f.Add(`{"id":"x","holder":"00","epoch":9223372036854775808}`)
 	f.Add(`{"id":"x","holder":"0123456789abcdef0123456789abcdef","packet":3,"reign":1,"epoch":1,"down_ms":5000,"seen":["",""]}`)
 	f.Fuzz(func(t *testing.T, value string) {
-		m := newMachine(t, 'a', &State{Value: value}, "x")
+		m := newMachine(t, 'a', &witness.State{Value: value}, "x")
 		m.sends(3, false, heartbeat.InstanceID{'b'})
 		m.passes(time.Second)
 		if r := parse(value); r.Epoch > heartbeat.MaxEpoch || r.Holder != "" && len(r.Holder) != 32 {
@@ -242,8 +245,8 @@ func FuzzParse(f *testing.F) {
 }
 
 // keeping is a register that a has been the master of, in a store that keeps each value.
-func keeping(t *testing.T) (at *State, a, b *machine) {
-	at = &State{Value: New("x", State{}), Keeps: true}
+func keeping(t *testing.T) (at *witness.State, a, b *machine) {
+	at = &witness.State{Value: New("x", witness.State{}), Keeps: true}
 	a, b = newMachine(t, 'a', at, ""), newMachine(t, 'b', at, "")
 	a.passes(6 * time.Second)
 	for range 3 {
@@ -360,7 +363,7 @@ func TestLongLeaseIsRenewedInTime(t *testing.T) {
 
 // TestReadOnly: a store that is read and not written has no vote until it is.
 func TestReadOnly(t *testing.T) {
-	at := &State{Value: New("x", State{})}
+	at := &witness.State{Value: New("x", witness.State{})}
 	a := newMachine(t, 'a', at, "")
 	a.sends(0, false)
 	if a.asks() == nil || a.v.Err() != nil {
@@ -412,11 +415,11 @@ func TestWhichTestWrite(t *testing.T) {
 			m.v.Answered(m.now+time.Second, m.v.testWrite(m.now), *m.at, nil)
 		}, false},
 		"its last write has failed": {func(m *machine, p *heartbeat.Packet) {
-			m.v.Answered(m.now, Call{isTest: true}, State{}, errors.New("no space left"))
+			m.v.Answered(m.now, Call{isTest: true}, witness.State{}, errors.New("no space left"))
 			p.Votes = 0
 		}, true},
 	} {
-		at := &State{Value: register{ID: "x", Ordered: true, Holder: master.String()}.String()}
+		at := &witness.State{Value: register{ID: "x", Ordered: true, Holder: master.String()}.String()}
 		slave, sent := newMachine(t, 's', at, ""), voter
 		slave.asks()
 		tt.change(slave, &sent)
@@ -430,7 +433,7 @@ func TestWhichTestWrite(t *testing.T) {
 
 // TestOtherCluster: a register that others renew, whom nobody here hears, stays theirs.
 func TestOtherCluster(t *testing.T) {
-	at := &State{Value: New("x", State{})}
+	at := &witness.State{Value: New("x", witness.State{})}
 	a := newMachine(t, 'a', at, "")
 	a.v.Hears(a.now, heartbeat.InstanceID{'b'}, "orders-2")
 	a.passes(6 * time.Second)
@@ -453,7 +456,7 @@ func TestOtherCluster(t *testing.T) {
 }
 
 // listing returns a list of voters that contains the present register.
-func listing(at *State, epoch uint64) heartbeat.Voters {
+func listing(at *witness.State, epoch uint64) heartbeat.Voters {
 	v := heartbeat.Voters{Epoch: epoch, Quorum: 2}
 	v.Add(parse(at.Value).seat())
 	return v
@@ -474,7 +477,7 @@ func (m *machine) reigns(epoch uint64, seconds int) {
 // TestOtherClusterReturns: a cluster whose register another one has taken meanwhile gets neither a vote, nor a
 // master, nor a list of voters from it.
 func TestOtherClusterReturns(t *testing.T) {
-	at := &State{}
+	at := &witness.State{}
 	a, c := newMachine(t, 'a', at, ""), newMachine(t, 'c', at, "")
 	a.reigns(1, 5)
 	c.reigns(7, 30)
@@ -498,7 +501,7 @@ func TestOtherClusterReturns(t *testing.T) {
 
 // TestOtherClusterStaysQuiet: an instance of another cluster does not make the master write with each heartbeat.
 func TestOtherClusterStaysQuiet(t *testing.T) {
-	at := &State{Keeps: true}
+	at := &witness.State{Keeps: true}
 	a, c := newMachine(t, 'a', at, ""), newMachine(t, 'c', at, "")
 	a.reigns(1, 5)
 	was := at.Value

@@ -1,4 +1,4 @@
-package witness
+package dbvote
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/schemes"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/witness"
 )
 
 // A register is the record that the witness's database stores for a cluster. It names the holder, the
@@ -72,26 +73,26 @@ func parse(value string) (r register) {
 	return r
 }
 
-// Home returns the [State.Server] on which the value was written, or "" if that is not recorded.
-func (st State) Home() string { return parse(st.Value).Server }
+// Home returns the [witness.State.Server] on which the value was written, or "" if that is not recorded.
+func Home(st witness.State) string { return parse(st.Value).Server }
 
-// HomeLife returns the [State.Life] in which the value was written, or "" if that is not recorded.
-func (st State) HomeLife() string { return parse(st.Value).Life }
+// HomeLife returns the [witness.State.Life] in which the value was written, or "" if that is not recorded.
+func HomeLife(st witness.State) string { return parse(st.Value).Life }
 
-// Copied reports whether the value was written on another server, and came here by replication or from a backup.
-func (st State) Copied() bool { return st.isCopyFrom(st.Home()) }
+// IsCopy reports whether the value was written on another server, and came here by replication or from a backup.
+func IsCopy(st witness.State) bool { return isCopyFrom(st, Home(st)) }
 
-func (st State) isCopyFrom(home string) bool {
+func isCopyFrom(st witness.State, home string) bool {
 	isOtherServer := home != "" && st.Server != "" && home != st.Server
 	return st.Origin != "" || isOtherServer
 }
 
-// register decodes the register in the database. A copy from another server counts as no register, because the original
-// may still vote. Of a copy it returns only the fields that keep an epoch from being reused and an outdated master from
-// being elected.
-func (st State) register() register {
+// registerOf decodes the register in the database. A copy from another server counts as no register, because the
+// original may still vote. Of a copy it returns only the fields that keep an epoch from being reused and an outdated
+// master from being elected.
+func registerOf(st witness.State) register {
 	r := parse(st.Value)
-	if st.isCopyFrom(r.Server) {
+	if isCopyFrom(st, r.Server) {
 		r = r.withShortLease()
 		return register{Epoch: r.Epoch, Life: r.Life, DownMs: r.DownMs, Sole: r.Sole, SoleEpoch: r.SoleEpoch}
 	}
@@ -99,7 +100,7 @@ func (st State) register() register {
 }
 
 // errCopied explains to the operator why a copy of the register has no vote.
-func errCopied(st State) error {
+func errCopied(st witness.State) error {
 	here := st.Server
 	if st.Origin != "" {
 		here += " on another host. If no dump was loaded and only the host name has changed, as in a new container, " +
@@ -109,7 +110,7 @@ func errCopied(st State) error {
 	return shell.Errorf("the register is a copy: it was written on %s, and this is %s. If this server has replaced "+
 		"that one, a master makes a new register as soon as it receives heartbeats of another instance; "+
 		"without such a master, run %s, and then %s if nobody takes over. Otherwise correct failover.witness",
-		cmp.Or(st.Origin, st.Home()), here, shell.Interlok("witness init"), shell.Interlok("promote --force"))
+		cmp.Or(st.Origin, Home(st)), here, shell.Interlok("witness init"), shell.Interlok("promote --force"))
 }
 
 func (r register) String() string {
@@ -120,7 +121,7 @@ func (r register) String() string {
 // New returns the initial database value for a witness with the given id. A vote in the database's previous
 // state, old, may still be valid. The new value therefore keeps that vote's lease duration, which the witness
 // waits out before it votes again.
-func New(id string, old State) string {
+func New(id string, old witness.State) string {
 	was := parse(old.Value).withShortLease()
 	return register{
 		ID:      id,
@@ -134,19 +135,19 @@ func New(id string, old State) string {
 // Init implements `interlok-ha witness init`: it initializes the database as a witness, and returns the
 // witness's id. If the database already is a witness, its id and its current vote are kept, because the
 // master may depend on them.
-func Init(ctx context.Context, store Store) (id string, err error) {
+func Init(ctx context.Context, store witness.Store) (id string, err error) {
 	for old, err := store.Read(ctx); ; { // repeat this if another instance wrote between the read and the swap
 		if err != nil {
 			return "", err
 		}
 
-		r := old.register()
+		r := registerOf(old)
 		if r.Ordered {
 			return r.ID, nil
 		}
 
 		r.Server = old.Server
-		if old.Copied() { // the new register must not look as if it came from the other server
+		if IsCopy(old) { // the new register must not look as if it came from the other server
 			r.Epoch = r.highestVotedEpoch(old.Life)
 			r.Life = old.Life
 		}
@@ -162,7 +163,7 @@ func Init(ctx context.Context, store Store) (id string, err error) {
 
 // Look describes the state of the witness for an operator, including which instance last had its vote. It
 // returns an error if the database cannot be read or written.
-func Look(ctx context.Context, store Store) (shell.Text, error) {
+func Look(ctx context.Context, store witness.Store) (shell.Text, error) {
 	st, err := store.Read(ctx)
 	if err == nil {
 		if _, err = store.Swap(ctx, st.Value, st.Value); err != nil {
@@ -173,7 +174,7 @@ func Look(ctx context.Context, store Store) (shell.Text, error) {
 	switch r := parse(st.Value); {
 	case err != nil:
 		return shell.Text{}, err
-	case st.Copied():
+	case IsCopy(st):
 		return shell.Text{}, errCopied(st)
 	case r.ID == "":
 		return schemes.NoRegister, nil

@@ -1,10 +1,14 @@
-package witness
+package dbvote
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/witness"
+)
 
 // TestMaster: an instance that has never received a heartbeat of the master learns its name from the register.
 func TestMaster(t *testing.T) {
-	store := &State{Life: "1"}
+	store := &witness.State{Life: "1"}
 	a := newMachine(t, 'a', store, "")
 	a.reigns(3, 5)
 	a.sends(3, true)

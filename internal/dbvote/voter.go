@@ -1,4 +1,4 @@
-package witness
+package dbvote
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/witness"
 )
 
 // Name is the witness's name in lists of voters.
@@ -40,7 +41,7 @@ type Voter struct {
 	id   heartbeat.InstanceID // instance id of the witness in the heartbeats that Answered returns
 	seq  uint64
 
-	stored         State // content of the database at its last answer
+	stored         witness.State // content of the database at its last answer
 	reg            register
 	readAt         time.Duration // time of the database's last answer
 	unchangedSince time.Duration // since when the content of the database is known to have stayed the same
@@ -111,7 +112,7 @@ type Call struct {
 }
 
 // Do sends the request to the database and returns what the database contains afterwards.
-func (c Call) Do(ctx context.Context, store Store) (State, error) {
+func (c Call) Do(ctx context.Context, store witness.Store) (witness.State, error) {
 	if c.Writes() {
 		return store.Swap(ctx, c.Old, c.New)
 	}
@@ -214,7 +215,7 @@ func (v *Voter) Next(now time.Duration) (c Call, at time.Duration) {
 
 // Answered processes the result of a database request. It returns a synthetic heartbeat from the witness, so
 // that the election can treat the witness like a peer. It returns nil if the witness cannot vote now.
-func (v *Voter) Answered(now time.Duration, c Call, st State, err error) *heartbeat.Packet {
+func (v *Voter) Answered(now time.Duration, c Call, st witness.State, err error) *heartbeat.Packet {
 	changesValue := c.New != "" && c.Old != c.New
 	if err == nil && changesValue && st.Value == c.Old {
 		err = errors.New("the database reported that a new value was written, but still contains the old one")
@@ -222,7 +223,7 @@ func (v *Voter) Answered(now time.Duration, c Call, st State, err error) *heartb
 
 	// The simulator can switch this rule off. An error then counts as a successful write, which it shows to be unsafe.
 	if err != nil && c.New != "" && !v.ruleOn(RuleUnknown) {
-		st = State{Value: c.New, Life: v.stored.Life}
+		st = witness.State{Value: c.New, Life: v.stored.Life}
 		err = nil
 	}
 
@@ -282,8 +283,8 @@ func (v *Voter) Register() string { return v.cfg.Register }
 
 // update stores the new content of the database, and decides whether this instance has the witness's
 // vote.
-func (v *Voter) update(now time.Duration, st State) {
-	r := st.register()
+func (v *Voter) update(now time.Duration, st witness.State) {
+	r := registerOf(st)
 	if !v.ruleOn(RuleIdentity) {
 		r = parse(st.Value)
 	}

@@ -1,4 +1,4 @@
-package witness
+package dbvote
 
 import (
 	"context"
@@ -32,7 +32,7 @@ func (v *Voter) Err() error {
 		return v.writeErr
 	case v.voteCounts():
 		return v.checkMasterWrites()
-	case v.stored.Copied():
+	case IsCopy(v.stored):
 		return errCopied(v.stored)
 	case v.reg.ID == "":
 		return shell.Errorf("the database has %s", schemes.NoRegister)

@@ -1,4 +1,4 @@
-package witness
+package dbvote
 
 import (
 	"context"
@@ -8,15 +8,16 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/witness"
 )
 
 // TestCopy: a copy of the register on another server has no vote. A master replaces it by a register with a new id,
 // so the original has none afterwards.
 func TestCopy(t *testing.T) {
-	original := &State{Server: "one", Life: "1"}
+	original := &witness.State{Server: "one", Life: "1"}
 	a := newMachine(t, 'a', original, "")
 	a.reigns(3, 5)
-	copied := &State{Value: original.Value, Server: "two", Life: "2"}
+	copied := &witness.State{Value: original.Value, Server: "two", Life: "2"}
 	b := newMachine(t, 'b', copied, a.v.Register())
 	b.voters = a.voters
 	for range 30 {
@@ -50,10 +51,10 @@ func TestCopy(t *testing.T) {
 
 // TestInitOnCopy: the register that an operator makes of a copy belongs to its server at once, and skips epochs.
 func TestInitOnCopy(t *testing.T) {
-	store := &copyStore{State{Value: `{"id":"old","epoch":2,"life":"1","server":"one"}`, Server: "two", Life: "2"}}
+	store := &copyStore{witness.State{Value: `{"id":"old","epoch":2,"life":"1","server":"one"}`, Server: "two", Life: "2"}}
 	id, err := Init(t.Context(), store)
 	st := store.State
-	if err != nil || id == "old" || st.Home() != "two" || st.HomeLife() != "2" || parse(st.Value).Epoch <= lostEpochs {
+	if err != nil || id == "old" || Home(st) != "two" || HomeLife(st) != "2" || parse(st.Value).Epoch <= lostEpochs {
 		t.Errorf("the register is %s: %v", st.Value, err)
 	}
 }
@@ -61,8 +62,8 @@ func TestInitOnCopy(t *testing.T) {
 // TestForcedMasterGetsNewRegister: where the database decides alone, the instances learn of a forced master only from
 // the register. So a claim, which cannot win with the new register, must not occupy it.
 func TestForcedMasterGetsNewRegister(t *testing.T) {
-	old := listing(&State{Value: New("old", State{})}, 1)
-	at := &State{Value: New("new", State{})}
+	old := listing(&witness.State{Value: New("old", witness.State{})}, 1)
+	at := &witness.State{Value: New("new", witness.State{})}
 	a, b := newMachine(t, 'a', at, "old"), newMachine(t, 'b', at, "old")
 	a.v.cfg.Quorum, b.v.cfg.Quorum, a.voters, b.voters = 1, 1, old, old
 	for i := range 20 {
@@ -82,7 +83,7 @@ func TestForcedMasterGetsNewRegister(t *testing.T) {
 func TestNewHostName(t *testing.T) {
 	const advice = "start the other servers"
 	value := register{ID: "id", Server: "one"}.String()
-	for st, want := range map[State]bool{
+	for st, want := range map[witness.State]bool{
 		{Value: value, Server: "one", Origin: "the host c1"}: true,
 		{Value: value, Server: "two"}:                        false,
 	} {
@@ -93,30 +94,30 @@ func TestNewHostName(t *testing.T) {
 }
 
 // copyStore is a Store with one user.
-type copyStore struct{ State }
+type copyStore struct{ witness.State }
 
-func (s *copyStore) Read(context.Context) (State, error) { return s.State, nil }
-func (s *copyStore) Close() error                        { return nil }
+func (s *copyStore) Read(context.Context) (witness.State, error) { return s.State, nil }
+func (s *copyStore) Close() error                                { return nil }
 
-func (s *copyStore) Swap(_ context.Context, _, value string) (State, error) {
+func (s *copyStore) Swap(_ context.Context, _, value string) (witness.State, error) {
 	s.Value = value
 	return s.State, nil
 }
 
 // TestRegisterWithoutServer: a register of an earlier release keeps its id and its vote, and learns its server.
 func TestRegisterWithoutServer(t *testing.T) {
-	at := &State{Value: `{"id":"old","epoch":2,"life":"1"}`, Server: "one", Life: "1"}
+	at := &witness.State{Value: `{"id":"old","epoch":2,"life":"1"}`, Server: "one", Life: "1"}
 	a := newMachine(t, 'a', at, "old")
 	a.voters = listing(at, 2)
 	a.reigns(3, 10)
-	if a.v.Err() != nil || parse(at.Value).ID != "old" || at.Home() != "one" {
+	if a.v.Err() != nil || parse(at.Value).ID != "old" || Home(*at) != "one" {
 		t.Errorf("the register is %s: %v", at.Value, a.v.Err())
 	}
 }
 
 // TestStateLost: an instance that has lost its state does not take its own register for another cluster's.
 func TestStateLost(t *testing.T) {
-	at := &State{}
+	at := &witness.State{}
 	a := newMachine(t, 'a', at, "")
 	a.v.Hears(a.now, [16]byte{'b'}, "orders-2")
 	a.reigns(1, 5)
@@ -131,7 +132,7 @@ func TestStateLost(t *testing.T) {
 
 // TestCopyUnderSameName: a copy that nothing tells from the original is reported, because the master never writes it.
 func TestCopyUnderSameName(t *testing.T) {
-	original := &State{}
+	original := &witness.State{}
 	a := newMachine(t, 'a', original, "")
 	a.reigns(3, 5)
 	b := newMachine(t, 'b', new(*original), a.v.Register())

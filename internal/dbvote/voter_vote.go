@@ -1,4 +1,4 @@
-package witness
+package dbvote
 
 import (
 	"encoding/binary"
@@ -75,7 +75,7 @@ func (v *Voter) voteRegister(now time.Duration) (r register, ok bool) {
 		if !isMasterWithPeers || !mayWrite {
 			return r, false
 		}
-		if v.stored.Copied() && v.cfg.Quorum == 1 { // no other voter could admit a new register, so an operator has to
+		if IsCopy(v.stored) && v.cfg.Quorum == 1 { // no other voter could admit a new register, so an operator has to
 			return r, false
 		}
 

@@ -1,4 +1,4 @@
-package witness
+package dbvote
 
 import (
 	"encoding/hex"

@@ -1,4 +1,4 @@
-package witness
+package dbvote
 
 // Rules is a set of the rules in PROTOCOL.md §6.8, which make the vote of a witness safe.
 type Rules uint16

@@ -1,16 +1,17 @@
-package witness
+package dbvote
 
 import (
 	"testing"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/witness"
 )
 
 // successor returns an instance whose claim names the resignation of the vote's holder, which was master in epoch 2.
 // The database has not been asked since that claim.
 func successor(t *testing.T, resignedIn uint64) *machine {
-	at := &State{Life: "first"}
+	at := &witness.State{Life: "first"}
 	a, b := newMachine(t, 'a', at, ""), newMachine(t, 'b', at, "")
 	a.sends(2, true, b.id)
 	a.asks()

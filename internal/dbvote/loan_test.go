@@ -1,4 +1,4 @@
-package witness
+package dbvote
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/witness"
 )
 
 // self returns the machine as a loan names it.
@@ -65,7 +66,7 @@ func TestLateReturn(t *testing.T) {
 	a.word = heartbeat.CopyReturn
 	a.sends(1, true, b.id)
 	late := a.call()
-	a.v.Answered(a.now, late, State{}, context.DeadlineExceeded)
+	a.v.Answered(a.now, late, witness.State{}, context.DeadlineExceeded)
 
 	a.renews(1, heartbeat.CopyBorrow, b)
 	a.does(late)
