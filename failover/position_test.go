@@ -9,6 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/ping33"
 	"github.com/interlok-ha/interlok-ha/internal/position"
 )
 
@@ -18,13 +19,13 @@ var _ failover.Machine = (*position.Machine)(nil)
 func newLine(t *testing.T) *cluster {
 	t.Helper()
 	c := newCluster(t, 1)
-	codec, err := heartbeat.NewPingCodec("host", 0)
+	codec, err := ping33.NewCodec("host", 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c.w.codec = codec
 	c.edit = func(cfg *failover.Config) {
-		saved, self := cfg.Saved, heartbeat.PingInstance(cfg.Election.Self, false)
+		saved, self := cfg.Saved, ping33.Instance(cfg.Election.Self, false)
 		cfg.Election.Self = self
 		cfg.NewMachine = func(now time.Duration) (failover.Machine, error) {
 			return position.New(position.Config{

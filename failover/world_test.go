@@ -26,7 +26,7 @@ type wire struct {
 	codec codec
 }
 
-// codec is heartbeat.Codec, or heartbeat.PingCodec.
+// codec is heartbeat.Codec, or ping33.Codec.
 type codec interface {
 	Seal(dst []byte, p *heartbeat.Packet) ([]byte, error)
 	Open(b []byte, p *heartbeat.Packet) error

@@ -7,6 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/ping33"
 )
 
 // JavaMonitor is how often a Java instance checks whether it has to become master.
@@ -18,7 +19,7 @@ const javaStart = 2 * JavaMonitor
 
 // Config has the settings of a Machine, which decides for one instance whether it is master.
 type Config struct {
-	// Self is the id of this instance, made by heartbeat.PingInstance. It also shows whether a Position is configured.
+	// Self is the id of this instance, made by ping33.Instance. It also shows whether a Position is configured.
 	Self heartbeat.InstanceID
 	Name string // name of this instance in events, as host:port
 
@@ -40,12 +41,12 @@ func (c *Config) validate() error {
 	var faults []error
 	bad := func(format string, a ...any) { faults = append(faults, fmt.Errorf("position: "+format, a...)) }
 
-	ours, configured := heartbeat.IsPingInstance(c.Self)
+	ours, configured := ping33.IsInstance(c.Self)
 	switch {
 	case c.Self.IsZero():
 		bad("Self is not set")
 	case !ours:
-		bad("Self %s is not made by heartbeat.PingInstance", c.Self.UUID())
+		bad("Self %s is not made by ping33.Instance", c.Self.UUID())
 	case configured != (c.Position > 0):
 		bad("Self does not tell whether a Position is configured")
 	}

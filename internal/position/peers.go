@@ -10,6 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/ping33"
 )
 
 // maxPeers is how many other instances are remembered. Without this limit, forged pings could fill the
@@ -67,7 +68,7 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 	switch {
 	case q == nil:
 		q = &peer{id: p.Instance, name: p.Name}
-		q.isInterlokHA, q.configured = heartbeat.IsPingInstance(p.Instance)
+		q.isInterlokHA, q.configured = ping33.IsInstance(p.Instance)
 		if short {
 			q.name = from.Addr().String()
 			q.isOldJava = !q.isInterlokHA

@@ -10,6 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/ping33"
 )
 
 const sec = time.Second
@@ -21,9 +22,9 @@ const (
 )
 
 // id makes an instance: first byte n, ours or Java's, configured or not.
-func id(n byte) heartbeat.InstanceID { return heartbeat.PingInstance([16]byte{n}, false) }
+func id(n byte) heartbeat.InstanceID { return ping33.Instance([16]byte{n}, false) }
 func fixed(n byte) heartbeat.InstanceID {
-	return heartbeat.PingInstance([16]byte{n}, true)
+	return ping33.Instance([16]byte{n}, true)
 }
 func java(n byte) heartbeat.InstanceID {
 	return heartbeat.InstanceID{0: n, 6: 0x40, 8: 0x80}

@@ -11,6 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/ping33"
 )
 
 // Compare compares the copies that all instances have of a cache. The result also lists the instances that
@@ -78,6 +79,6 @@ func isJava(peer admin.Peer) bool {
 	decoded, _ := hex.DecodeString(peer.ID) // the status has encoded it
 	copy(id[:], decoded)
 
-	ours, _ := heartbeat.IsPingInstance(id)
+	ours, _ := ping33.IsInstance(id)
 	return !ours
 }

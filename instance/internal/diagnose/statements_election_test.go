@@ -12,6 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/ping33"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 	"github.com/interlok-ha/interlok-ha/internal/vipholder"
 )
@@ -265,7 +266,7 @@ func TestStatementsOfProtocol33(t *testing.T) {
 		{
 			"incompatible versions",
 			when{with33, func(f *Facts) { f.View.Peers = []election.PeerView{java("10.0.0.2", 1), java("h:3", 2)} }},
-			unless{func(f *Facts) { f.View.Peers[1].ID = heartbeat.PingInstance([16]byte{1}, true) }},
+			unless{func(f *Facts) { f.View.Peers[1].ID = ping33.Instance([16]byte{1}, true) }},
 		},
 		{"Address:b ", when{func(f *Facts) { f.Protocol.ByTCP = true }}, nil},
 		{"State:silent", when{byPositions, peerAge("b", 3*time.Second)}, unless{peerMaster("b")}},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/ping33"
 	"github.com/interlok-ha/interlok-ha/internal/position"
 )
 
@@ -30,7 +31,7 @@ type node struct {
 
 	// ours
 	machine  *position.Machine
-	codec    *heartbeat.PingCodec
+	codec    *ping33.Codec
 	id       heartbeat.InstanceID
 	guard    time.Duration // local
 	wakeTurn int
@@ -117,9 +118,9 @@ func (n *node) start() {
 		n.java.start()
 		return
 	}
-	n.id = heartbeat.PingInstance(id, n.spec.Position > 0)
+	n.id = ping33.Instance(id, n.spec.Position > 0)
 	n.s.logf("%s starts as %s", n.spec.Name, n.id.UUID())
-	codec, err := heartbeat.NewPingCodec(n.host(), 0)
+	codec, err := ping33.NewCodec(n.host(), 0)
 	if err != nil {
 		panic(err)
 	}
@@ -237,7 +238,7 @@ func (n *node) arrive(b []byte, from *node) {
 		}
 		var p heartbeat.Packet
 		if err := n.codec.Open(b, &p); err != nil {
-			if len(b) == heartbeat.PingSize || len(b) == heartbeat.PingSizeOld {
+			if len(b) == ping33.Size || len(b) == ping33.SizeOld {
 				n.s.violate("wire", "%v", err)
 			}
 			n.step(election.Received{From: addr(from.i)})

@@ -1,9 +1,9 @@
-package heartbeat
+// Package ping33 encodes and decodes the pings of Interlok's protocol 3.3 (PROTOCOL.md §11.1).
+package ping33
 
 import (
 	"bytes"
 	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"math"
@@ -11,34 +11,36 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
 // The following constants are the sizes of a ping and of its fields in bytes, in version 3.3 of the protocol
-// (PROTOCOL.md §11.1). Java instances of Interlok before 3.8 send pings of the size PingSizeOld, which have
+// (PROTOCOL.md §11.1). Java instances of Interlok before 3.8 send pings of the size SizeOld, which have
 // no host and no port.
 const (
-	PingSize    = 70
-	PingSizeOld = PingSize - pingID
-	PingMaxHost = 40
-	PingMaxPort = 6
+	Size    = 70
+	SizeOld = Size - pingID
+	MaxHost = 40
+	MaxPort = 6
 
 	// These are the offsets of two fields.
-	pingPort = PingMaxHost
-	pingID   = pingPort + PingMaxPort
+	pingPort = MaxHost
+	pingID   = pingPort + MaxPort
 )
 
 // The following constants are the types of a ping, which say whether its sender is master or slave.
 const (
-	PingMaster uint32 = 1
-	PingSlave  uint32 = 2
+	Master uint32 = 1
+	Slave  uint32 = 2
 )
 
 // Ping is a decoded ping, the only message in version 3.3 of the protocol.
 type Ping struct {
 	Host     string // host of the sender, 1 to 40 bytes of text; "" = this ping has neither host nor port
 	Port     uint16 // port on which the sender accepts pings over TCP; 0 = it accepts none
-	Instance InstanceID
-	Type     uint32 // role of the sender: PingMaster or PingSlave
+	Instance heartbeat.InstanceID
+	Type     uint32 // role of the sender: Master or Slave
 	// Position is the sender's place in the order in which the slaves become master, from 1. It is 0 if the sender is
 	// master, or has no place yet.
 	Position int32
@@ -48,9 +50,9 @@ func (p *Ping) validate() error {
 	switch {
 	case p.Host != "" && !cleanHost(p.Host),
 		p.Instance.IsZero(),
-		p.Type != PingMaster && p.Type != PingSlave,
+		p.Type != Master && p.Type != Slave,
 		p.Position < 0:
-		return ErrField
+		return heartbeat.ErrField
 	}
 	return nil
 }
@@ -58,12 +60,12 @@ func (p *Ping) validate() error {
 // cleanHost reports whether s fits the host field of a ping, and consists of printable characters without spaces.
 func cleanHost(s string) bool {
 	isUnclean := func(r rune) bool { return r == utf8.RuneError || !unicode.IsGraphic(r) || unicode.IsSpace(r) }
-	fits := len(s) > 0 && len(s) <= PingMaxHost
+	fits := len(s) > 0 && len(s) <= MaxHost
 	return fits && utf8.ValidString(s) && !strings.ContainsFunc(s, isUnclean)
 }
 
 // AppendBinary appends the encoded ping to dst: 70 bytes, or 24 if the ping has no host. It returns
-// [ErrField] if a field has an invalid value.
+// [heartbeat.ErrField] if a field has an invalid value.
 func (p *Ping) AppendBinary(dst []byte) ([]byte, error) {
 	if err := p.validate(); err != nil {
 		return dst, err
@@ -84,32 +86,32 @@ func (p *Ping) AppendBinary(dst []byte) ([]byte, error) {
 // UnmarshalBinary decodes a ping of 70 or 24 bytes into p. It checks all fields strictly, because other
 // datagrams of these sizes cannot be recognised in any other way. The text fields must be text followed by
 // zeros, the type must be known, and the position must not be negative. If decoding fails, p is empty, and
-// the error is [ErrShort], [ErrLength] or [ErrField].
+// the error is [heartbeat.ErrShort], [heartbeat.ErrLength] or [heartbeat.ErrField].
 func (p *Ping) UnmarshalBinary(b []byte) error {
 	*p = Ping{}
 
 	var q Ping
 	switch {
-	case len(b) > PingSize:
-		return ErrLength
-	case len(b) == PingSize:
+	case len(b) > Size:
+		return heartbeat.ErrLength
+	case len(b) == Size:
 		host, hostIsText := unpad(b[:pingPort])
 		port, portIsText := unpad(b[pingPort:pingID])
 		n, isPort := parsePort(string(port))
 		validHost := hostIsText && len(host) > 0
 		validPort := portIsText && isPort
 		if !validHost || !validPort {
-			return ErrField
+			return heartbeat.ErrField
 		}
 
 		q.Host = string(host)
 		q.Port = n
 		b = b[pingID:]
-	case len(b) != PingSizeOld:
-		return ErrShort
+	case len(b) != SizeOld:
+		return heartbeat.ErrShort
 	}
 
-	q.Instance = InstanceID(b[:16])
+	q.Instance = heartbeat.InstanceID(b[:16])
 	q.Type = binary.BigEndian.Uint32(b[16:])
 	q.Position = int32(binary.BigEndian.Uint32(b[20:]))
 	if err := q.validate(); err != nil {
@@ -145,11 +147,11 @@ func (p *Ping) Name() string {
 	return host + ":" + strconv.Itoa(int(p.Port))
 }
 
-// PingInstance makes an instance id for protocol version 3.3 from 128 random bits. The id is a version 8
+// Instance makes an instance id for protocol version 3.3 from 128 random bits. The id is a version 8
 // UUID, whereas Java instances use version 4. One bit of the id records whether the instance's position in
 // the order of takeover is configured. If it is, peers do not take the position that the instance announces.
-func PingInstance(random [16]byte, configured bool) InstanceID {
-	id := InstanceID(random)
+func Instance(random [16]byte, configured bool) heartbeat.InstanceID {
+	id := heartbeat.InstanceID(random)
 
 	// Set the version of the UUID to 8, and its variant to the standard one.
 	id[6] = id[6]&0x0f | 0x80
@@ -163,52 +165,45 @@ func PingInstance(random [16]byte, configured bool) InstanceID {
 	return id
 }
 
-// IsPingInstance reports whether the id was made by [PingInstance] rather than by a Java instance. The second
-// result is the flag that was passed to PingInstance.
-func IsPingInstance(id InstanceID) (ours, configured bool) {
+// IsInstance reports whether the id was made by [Instance] rather than by a Java instance. The second
+// result is the flag that was passed to Instance.
+func IsInstance(id heartbeat.InstanceID) (ours, configured bool) {
 	ours = id[6]>>4 == 8 && id[8]>>6 == 2
 	return ours, ours && id[7]&1 == 1
 }
 
-// UUID returns the id in the usual form of a UUID, 8-4-4-4-12 hexadecimal digits. Sorting ids by this text
-// gives the same order as sorting them by their bytes.
-func (id InstanceID) UUID() string {
-	h := hex.EncodeToString(id[:])
-	return h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
-}
-
-// PingCodec converts between packets and the pings of protocol version 3.3. It can be used in place of a
-// [Codec]. A ping carries only a packet's instance id, position and role (master or slave). A PingCodec is
+// Codec converts between packets and the pings of protocol version 3.3. It can be used in place of a
+// [Codec]. A ping carries only a packet's instance id, position and role (master or slave). A Codec is
 // not safe for concurrent use.
-type PingCodec struct {
+type Codec struct {
 	host string
 	port uint16
 	seq  uint64
 }
 
-// NewPingCodec returns a codec whose pings name this host and port as their sender. The port is 0 if pings
+// NewCodec returns a codec whose pings name this host and port as their sender. The port is 0 if pings
 // are sent by multicast.
-func NewPingCodec(host string, port uint16) (*PingCodec, error) {
+func NewCodec(host string, port uint16) (*Codec, error) {
 	if !cleanHost(host) {
-		return nil, fmt.Errorf("heartbeat: the host %q must be 1 to %d bytes of text: %w", host, PingMaxHost, ErrField)
+		return nil, fmt.Errorf("heartbeat: the host %q must be 1 to %d bytes of text: %w", host, MaxHost, heartbeat.ErrField)
 	}
-	return &PingCodec{host: host, port: port}, nil
+	return &Codec{host: host, port: port}, nil
 }
 
 // Name returns host:port, the name under which other instances see this one.
-func (c *PingCodec) Name() string {
+func (c *Codec) Name() string {
 	return (&Ping{Host: c.host, Port: c.port}).Name()
 }
 
 // Signs returns false, because pings carry no signature.
-func (*PingCodec) Signs() bool { return false }
+func (*Codec) Signs() bool { return false }
 
 // Seal encodes the packet p as a 70-byte ping and appends it to dst. To select the old 24-byte format, which
-// has no host, set p.Name to p.Instance.UUID(). Seal returns [ErrField] if p.Instance is zero.
-func (c *PingCodec) Seal(dst []byte, p *Packet) ([]byte, error) {
-	q := Ping{Host: c.host, Port: c.port, Instance: p.Instance, Type: PingSlave, Position: int32(p.Position)}
+// has no host, set p.Name to p.Instance.UUID(). Seal returns [heartbeat.ErrField] if p.Instance is zero.
+func (c *Codec) Seal(dst []byte, p *heartbeat.Packet) ([]byte, error) {
+	q := Ping{Host: c.host, Port: c.port, Instance: p.Instance, Type: Slave, Position: int32(p.Position)}
 	if p.State.Reigns() {
-		q.Type = PingMaster
+		q.Type = Master
 		q.Position = 0
 	}
 	if p.Name == p.Instance.UUID() {
@@ -219,19 +214,19 @@ func (c *PingCodec) Seal(dst []byte, p *Packet) ([]byte, error) {
 
 // Open decodes the ping b into p, as a heartbeat of a master or a slave. Pings have no sequence numbers, so
 // Open numbers them in the order of the calls. The position is capped at 65535. After an error, p is empty.
-func (c *PingCodec) Open(b []byte, p *Packet) error {
-	*p = Packet{Heard: p.Heard[:0]}
+func (c *Codec) Open(b []byte, p *heartbeat.Packet) error {
+	*p = heartbeat.Packet{Heard: p.Heard[:0]}
 	var q Ping
 	if err := q.UnmarshalBinary(b); err != nil {
 		return err
 	}
 
 	c.seq++
-	p.Kind = KindHeartbeat
-	p.State = StateSlave
-	p.Flags = FlagCandidate
-	if q.Type == PingMaster {
-		p.State = StateMaster
+	p.Kind = heartbeat.KindHeartbeat
+	p.State = heartbeat.StateSlave
+	p.Flags = heartbeat.FlagCandidate
+	if q.Type == Master {
+		p.State = heartbeat.StateMaster
 	}
 
 	p.Instance = q.Instance
@@ -241,8 +236,8 @@ func (c *PingCodec) Open(b []byte, p *Packet) error {
 	return nil
 }
 
-// SplitPingName returns the host and the port of a name that was made by [Ping.Name].
-func SplitPingName(name string) (host string, port uint16, err error) {
+// SplitName returns the host and the port of a name that was made by [Ping.Name].
+func SplitName(name string) (host string, port uint16, err error) {
 	i := max(0, strings.LastIndexByte(name, ':')) // if the name has no colon, the host is empty, and is refused below
 	port, ok := parsePort(strings.TrimPrefix(name[i:], ":"))
 	host = name[:i]
