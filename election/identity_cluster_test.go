@@ -8,6 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // This instance may join a cluster, but not found one. Its view says that it waits, until it has a sign of a cluster.
@@ -185,12 +186,12 @@ func TestSenderWithoutAListIsAStrangerOnlyIfItHasAPast(t *testing.T) {
 			r.incoming.State = heartbeat.StateMaster
 			r.incoming.Log = heartbeat.LogPos{}
 		}},
-		{"its release has no lists", "", func(r *rig) { r.incoming.Traits = heartbeat.TraitTold }},
+		{"its release has no lists", "", func(r *rig) { r.incoming.Traits = announce.TraitTold }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t) // The last term had the epoch 5.
 			r.meetStranger()
-			r.incoming.Voters = heartbeat.Voters{}
+			r.incoming.Voters = announce.Voters{}
 			r.incoming.MaxEpoch = 9
 			r.incoming.Log = heartbeat.LogPos{Epoch: 9, N: 1}
 			c.vary(r)
@@ -211,7 +212,7 @@ func TestInstanceWithoutAPastTakesTheListOfAnyMaster(t *testing.T) {
 		{"it has followed a master", stays, func(r *rig) { r.follow(r.b) }},
 		{"it has records", stays, func(r *rig) { r.log = heartbeat.LogPos{Epoch: 5, N: 1} }},
 		{"the sender is a slave", stays, func(r *rig) { r.incoming.State = heartbeat.StateSlave }},
-		{"the sender has no list", stays, func(r *rig) { r.incoming.Voters = heartbeat.Voters{} }},
+		{"the sender has no list", stays, func(r *rig) { r.incoming.Voters = announce.Voters{} }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
@@ -307,7 +308,7 @@ func TestStrangerCountsAsRestoredIfItsLogIsFarAheadOfOurAgreedList(t *testing.T)
 // keeps only those bits.
 func TestListOfANewMasterInheritsTheClusterNumber(t *testing.T) {
 	r := quorumRig(t)
-	want := heartbeat.Version{Epoch: quorumRigEpoch + 1, N: clusterNumberOf(&r.voters)}
+	want := announce.Version{Epoch: quorumRigEpoch + 1, N: clusterNumberOf(&r.voters)}
 
 	r.disk.Reigned++
 	r.lead(r.b)

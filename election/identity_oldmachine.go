@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // A cluster that was restored from a backup on two of three machines has no agreed list of voters yet. So it would give
@@ -22,8 +23,8 @@ const restoredEpochGap = 9 * forcedEpochGap
 type oldMachine struct {
 	instance heartbeat.InstanceID
 	seq      uint64
-	seat     heartbeat.Seat
-	voters   heartbeat.Voters
+	seat     announce.Seat
+	voters   announce.Voters
 	// hasMaster is true if the machine reports a master of the earlier cluster.
 	hasMaster bool
 	// heardUntil is the time from which the machine counts as silent.
@@ -48,7 +49,7 @@ type hiddenPeer struct {
 //
 // Only the epochs of logs count. An epoch that this instance has merely learned remains known even after an operator
 // has discarded the restored log.
-func (m *eligibility) predatesRestore(v *heartbeat.Voters) bool {
+func (m *eligibility) predatesRestore(v *announce.Voters) bool {
 	if _, listed := v.Find(m.self().seat()); listed || v.Epoch == 0 {
 		return false
 	}
@@ -89,8 +90,8 @@ func (m *Machine) ignoreOldMachine(p *heartbeat.Packet, from netip.AddrPort) boo
 
 	// This instance has only copied the list from before the restore, and discards it.
 	if m.votersAgreed() {
-		m.voters = heartbeat.Voters{Quorum: m.cfg.Quorum}
-		m.disk.Voters = heartbeat.Voters{}
+		m.voters = announce.Voters{Quorum: m.cfg.Quorum}
+		m.disk.Voters = announce.Voters{}
 		m.votersSaveSeq = m.requestSave()
 	}
 
@@ -109,7 +110,7 @@ func (m *leadership) trackOldMachine(p *heartbeat.Packet, isOld bool) {
 		return
 	}
 
-	seat := heartbeat.Seat{Node: [4]byte(p.Node[:4]), Mark: p.Mark}
+	seat := announce.Seat{Node: [4]byte(p.Node[:4]), Mark: p.Mark}
 	var before oldMachine
 	if i := slices.IndexFunc(m.oldMachines, func(o oldMachine) bool { return o.seat == seat }); i >= 0 {
 		before = m.oldMachines[i]
@@ -201,7 +202,7 @@ func (m *leadership) oldVotesSuffice(o oldMachine, isDiscounted bool) bool {
 		}
 	}
 
-	database, _ := o.voters.Find(heartbeat.Seat{Node: [4]byte(databaseNode[:4])})
+	database, _ := o.voters.Find(announce.Seat{Node: [4]byte(databaseNode[:4])})
 	if database >= 0 && !isDiscounted {
 		original = max(original, int(o.voters.Seats[database].Votes)) // The database may be among the hidden peers.
 	}

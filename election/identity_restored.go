@@ -6,6 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // A state directory that was restored from a snapshot lacks records that it had acknowledged, and cannot detect that by
@@ -19,7 +20,7 @@ type Progress struct {
 	// Reached is the furthest position in the cache's log that this instance has ever reached. An instance without
 	// a copy of the cache uses its master's position.
 	Reached heartbeat.LogPos
-	Voters  [heartbeat.MaxSeats]VoterProgress
+	Voters  [announce.MaxSeats]VoterProgress
 	// Generation is the Config.Generation under which Voters was stored. Voters is discarded when the generation
 	// changes, because the directories are then restored from backups of different ages.
 	Generation uint64
@@ -27,7 +28,7 @@ type Progress struct {
 
 // VoterProgress is the greatest Progress.Reached that a voter has sent.
 type VoterProgress struct {
-	Voter   heartbeat.Machine
+	Voter   announce.Machine
 	Reached heartbeat.LogPos
 }
 
@@ -74,7 +75,7 @@ func (m *Machine) saveProgress() {
 	log := m.log
 
 	// An instance without a copy of the cache has no log, so it records the position of its master.
-	if master := m.peer(m.followed.Instance); master != nil && m.copyFlags.Has(heartbeat.CopyNone) {
+	if master := m.peer(m.followed.Instance); master != nil && m.copyFlags.Has(announce.CopyNone) {
 		log = master.Log
 	}
 
@@ -143,7 +144,7 @@ func (m *Machine) checkPeerProgress(sender *peer, p *heartbeat.Packet) {
 		return
 	}
 
-	seat := heartbeat.Seat{Node: [4]byte(p.Node[:4]), Mark: p.Mark}
+	seat := announce.Seat{Node: [4]byte(p.Node[:4]), Mark: p.Mark}
 	reached := p.Progress.Reached
 	known := m.progress.Voters[:]
 	i := slices.IndexFunc(known, func(v VoterProgress) bool { return v.Voter.Node == seat.Node })
@@ -167,7 +168,7 @@ func (m *Machine) checkPeerProgress(sender *peer, p *heartbeat.Packet) {
 	// Use the entry of a machine that is no longer a voter, or an unused one.
 	if i < 0 {
 		i = slices.IndexFunc(known, func(v VoterProgress) bool {
-			at, _ := m.voters.Find(heartbeat.Seat{Node: v.Voter.Node})
+			at, _ := m.voters.Find(announce.Seat{Node: v.Voter.Node})
 			return at < 0
 		})
 	}
@@ -181,7 +182,7 @@ func (m *Machine) checkPeerProgress(sender *peer, p *heartbeat.Packet) {
 // trackStaleClone records whether the sender of p runs on an old copy of a state directory whose original may still
 // run. Such a clone is remembered by its id and mark, and not by its process, because it may be switched off and return
 // much later.
-func (m *Machine) trackStaleClone(sender *peer, p *heartbeat.Packet, seat heartbeat.Seat) {
+func (m *Machine) trackStaleClone(sender *peer, p *heartbeat.Packet, seat announce.Seat) {
 	known := slices.Index(m.staleClones, seat.Machine())
 
 	// The first packet of a process decides. It is a clone if it was known as one, or if it is outdated while the
@@ -225,7 +226,7 @@ func (p *peer) reportsStale(id heartbeat.InstanceID) bool {
 
 // usesStateDirOf reports whether the sender of p, which has the voter's id, uses the voter's state directory. It does
 // if it has the same mark, or if it is a container that was recreated on that directory.
-func usesStateDirOf(p *heartbeat.Packet, voter heartbeat.Machine) bool {
+func usesStateDirOf(p *heartbeat.Packet, voter announce.Machine) bool {
 	return p.Mark == voter.Mark || p.Former == voter.Node
 }
 

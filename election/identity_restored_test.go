@@ -6,6 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // progressAtRecord returns the position of a record in the rig's epoch.
@@ -28,7 +29,7 @@ func TestChangedProgressIsSavedWhenItIsDue(t *testing.T) {
 	for _, c := range []rigCase[int]{
 		{"the log has grown", 10, unchanged},
 		{"an instance without a copy saves its master's position", 20, func(r *rig) {
-			r.copyFlags = heartbeat.CopyNone
+			r.copyFlags = announce.CopyNone
 			r.log = heartbeat.LogPos{}
 		}},
 		{"the last save was a moment ago", noSave, func(r *rig) { r.progress.nextSaveAt = r.now + 1 }},
@@ -140,7 +141,7 @@ func TestGreatestPositionOfEachListedVoterIsRemembered(t *testing.T) {
 	remembered := func(r *rig) int {
 		r.checkPeerProgress(r.d, &r.incoming)
 
-		sender := heartbeat.Machine{Node: [4]byte(r.incoming.Node[:4]), Mark: r.incoming.Mark}
+		sender := announce.Machine{Node: [4]byte(r.incoming.Node[:4]), Mark: r.incoming.Mark}
 		i := slices.IndexFunc(r.progress.Voters[:], func(v VoterProgress) bool { return v.Voter == sender })
 		if i < 0 {
 			return nothing
@@ -172,7 +173,7 @@ func TestGreatestPositionOfEachListedVoterIsRemembered(t *testing.T) {
 
 // effectsOfCloneCheck describes what this instance concludes about d, the sender of the packet.
 func (r *rig) effectsOfCloneCheck() string {
-	r.trackStaleClone(r.d, &r.incoming, heartbeat.Seat{Node: [4]byte(r.incoming.Node[:4]), Mark: r.incoming.Mark})
+	r.trackStaleClone(r.d, &r.incoming, announce.Seat{Node: [4]byte(r.incoming.Node[:4]), Mark: r.incoming.Mark})
 
 	var facts factList
 	facts.add("clone", r.d.staleClone)
@@ -229,7 +230,7 @@ func TestStaleCloneIsRememberedUntilItIsAdmitted(t *testing.T) {
 			r := quorumRig(t)
 			r.restartBehind()
 			r.incoming.Mark = 2
-			r.staleClones = []heartbeat.Machine{{Node: r.b.seat().Node, Mark: 2}}
+			r.staleClones = []announce.Machine{{Node: r.b.seat().Node, Mark: 2}}
 			c.vary(r)
 
 			c.check(t, "effects", r.effectsOfCloneCheck())

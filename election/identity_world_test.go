@@ -8,6 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 func founding(f election.Founding) option {
@@ -88,11 +89,11 @@ const restoredEpoch = 10_000_000
 // These are the voters of the cluster from before the restore.
 const oldX, oldY, oldZ = 0x31, 0x32, 0x33
 
-func oldVoters() heartbeat.Voters {
-	v := heartbeat.Voters{Epoch: 1, N: 1 << 16, Quorum: 2}
+func oldVoters() announce.Voters {
+	v := announce.Voters{Epoch: 1, N: 1 << 16, Quorum: 2}
 	for _, b := range []byte{oldX, oldY, oldZ} {
 		node := config(b).Node
-		v.Add(heartbeat.Seat{Node: [4]byte(node[:4]), Mark: uint16(b), Votes: 1})
+		v.Add(announce.Seat{Node: [4]byte(node[:4]), Mark: uint16(b), Votes: 1})
 	}
 	return v
 }
@@ -100,7 +101,7 @@ func oldVoters() heartbeat.Voters {
 // listless makes a peer with a quorum that has no agreed list of voters.
 func (w *world) listless(b byte) *fake {
 	f := w.fake(b)
-	f.p.Quorum, f.p.Traits, f.p.Mark, f.p.Wish = 2, heartbeat.TraitVoters, uint16(b), 1
+	f.p.Quorum, f.p.Traits, f.p.Mark, f.p.Wish = 2, announce.TraitVoters, uint16(b), 1
 	return f
 }
 
@@ -176,7 +177,7 @@ func TestRestoredInstanceIgnoresOldMachine(t *testing.T) {
 		}, true},
 		"its list has this instance": {func(w *world, n *node, x *fake) {
 			member := n.m.View(w.now).Member
-			x.p.Voters.Seats[2] = heartbeat.Seat{Node: member.Node, Mark: member.Mark, Votes: 1}
+			x.p.Voters.Seats[2] = announce.Seat{Node: member.Node, Mark: member.Mark, Votes: 1}
 		}, false},
 		"this instance is forced": {func(_ *world, n *node, _ *fake) { n.step(election.Promote{Force: true}) }, false},
 	} {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // With a quorum, a record of the cache is committed once a majority of the voters has it, see PROTOCOL.md §6.9. The
@@ -127,7 +128,7 @@ func (m *eligibility) hasAllCommitted(p *peer) bool {
 
 // keepsCommittedRecords reports whether the master can change the list of voters to v without risking a committed
 // record. It can if those voters in v that may lack such a record are too few to elect a master by themselves.
-func (m *eligibility) keepsCommittedRecords(v heartbeat.Voters) bool {
+func (m *eligibility) keepsCommittedRecords(v announce.Voters) bool {
 	if !m.commitsByQuorum() || !m.ruleOn(rule.CatchUp) {
 		return true
 	}
@@ -136,7 +137,7 @@ func (m *eligibility) keepsCommittedRecords(v heartbeat.Voters) bool {
 	for _, s := range v.Seats {
 		// An entry has the mark Vacant while its voter is being replaced by a reinstalled machine. Neither machine can
 		// vote meanwhile, so the entry does not count.
-		if s.Mark != heartbeat.Vacant {
+		if s.Mark != announce.Vacant {
 			lacking += int(s.Votes)
 		}
 	}
@@ -169,7 +170,7 @@ func (m *eligibility) hasOrLocatesCommitted(p *peer) bool {
 // promisesNoDataLoss reports whether the settings promise that no acknowledged record is lost. Without that promise,
 // a new voter is admitted even if its cache cannot replicate, for example because a port is closed.
 func (m *eligibility) promisesNoDataLoss() bool {
-	return m.syncReplication || m.copyFlags.Has(heartbeat.CopyDurable)
+	return m.syncReplication || m.copyFlags.Has(announce.CopyDurable)
 }
 
 // isCurrentProcess reports whether p is this instance, or the latest process of another machine. It is false for the
@@ -192,5 +193,5 @@ type commitState struct {
 	borrowRequestSeq uint64
 	// announcedLoanFlag is what this master has last told the voters without a copy of the cache: that it borrows their
 	// votes, that it returns them, or neither (0). See loanFlag.
-	announcedLoanFlag heartbeat.CopyFlags
+	announcedLoanFlag announce.CopyFlags
 }

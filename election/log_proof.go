@@ -6,6 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // Every committed record is on a majority of the voters, and any two majorities overlap. So a new master has all
@@ -47,7 +48,7 @@ func (m *eligibility) checkLogCompleteness(hasLogOf func(*peer) bool) logComplet
 	// possible clone does not count in place of its original, which may have later records.
 	strict := m.hearsMajorityOfVoters()
 	here := func(p *peer) bool {
-		if p.Copy.Flags.Has(heartbeat.CopyNone) {
+		if p.Copy.Flags.Has(announce.CopyNone) {
 			return true
 		}
 		return hasLogOf(p) && !(strict && m.mayBeClone(p))
@@ -65,7 +66,7 @@ func (m *eligibility) checkLogCompleteness(hasLogOf func(*peer) bool) logComplet
 // have lost no records either, and the new master must have its log too.
 func (m *eligibility) provesLogComplete(p *peer, hasLogOf func(*peer) bool) bool {
 	intact := func(q *peer) bool {
-		return hasLogOf(q) && (q.Copy.Flags.Has(heartbeat.CopyIntact) || !m.ruleOn(rule.Intact))
+		return hasLogOf(q) && (q.Copy.Flags.Has(announce.CopyIntact) || !m.ruleOn(rule.Intact))
 	}
 
 	sole := p.Copy.Sole
@@ -73,7 +74,7 @@ func (m *eligibility) provesLogComplete(p *peer, hasLogOf func(*peer) bool) bool
 		return intact(p)
 	}
 	return m.anyInstance(func(q *peer) bool {
-		return q.seat().Machine() == sole && intact(q) && !q.Copy.Flags.Has(heartbeat.CopyNone)
+		return q.seat().Machine() == sole && intact(q) && !q.Copy.Flags.Has(announce.CopyNone)
 	})
 }
 
@@ -83,7 +84,7 @@ func (m *eligibility) provesLogComplete(p *peer, hasLogOf func(*peer) bool) bool
 //
 // If that machine was reinstalled under the same name, it does not count as missing, because its records will never
 // come back.
-func (m *eligibility) missingBorrower(hasLogOf func(*peer) bool) *heartbeat.Machine {
+func (m *eligibility) missingBorrower(hasLogOf func(*peer) bool) *announce.Machine {
 	if !m.ruleOn(rule.Loan) {
 		return nil
 	}
@@ -139,7 +140,7 @@ func (m *eligibility) anyInstance(match func(*peer) bool) bool {
 
 // anyVoterCommitsToDisk reports whether any voter acknowledges a record only after it has written it to disk.
 func (m *eligibility) anyVoterCommitsToDisk() bool {
-	return m.sumVotes(func(p *peer) bool { return p.Copy.Flags.Has(heartbeat.CopyDurable) }) > 0
+	return m.sumVotes(func(p *peer) bool { return p.Copy.Flags.Has(announce.CopyDurable) }) > 0
 }
 
 // hasVoterWithoutQuorum reports whether a voter has no quorum configured. Such a voter cannot help to prove that a log
@@ -315,7 +316,7 @@ func (m *eligibility) explainMissingRecords() recordLack {
 // showsClusterHistory reports whether the packet p shows that the cluster existed before this instance's state
 // directory did. It does if the sender has cache records, or has a list of voters that lacks this instance.
 func (m *leadership) showsClusterHistory(p *heartbeat.Packet) bool {
-	_, listed := p.Voters.Find(heartbeat.Seat{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark})
+	_, listed := p.Voters.Find(announce.Seat{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark})
 	return p.Log != heartbeat.LogPos{} || (p.Voters.Epoch > 0 && !listed)
 }
 

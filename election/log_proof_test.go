@@ -7,18 +7,19 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // useDurableCommits is like useCommits, but this instance commits to disk.
 func (r *rig) useDurableCommits() {
 	r.useCommits()
-	r.copyFlags |= heartbeat.CopyDurable
+	r.copyFlags |= announce.CopyDurable
 }
 
 // crash makes the peers report that they may have lost records.
 func (r *rig) crash(peers ...*peer) {
 	for _, p := range peers {
-		p.Copy.Flags &^= heartbeat.CopyIntact
+		p.Copy.Flags &^= announce.CopyIntact
 	}
 }
 
@@ -118,11 +119,11 @@ func TestLenderProvesALogOnlyTogetherWithItsBorrower(t *testing.T) {
 	for _, c := range []rigCase[logCompleteness]{
 		{"both are intact", logProvedComplete, unchanged},
 		{"the lender may have forgotten a loan", logUnprovable, func(r *rig) { r.crash(r.c) }},
-		{"the borrower has dropped its copy", logUnprovable, func(r *rig) { r.b.Copy.Flags |= heartbeat.CopyNone }},
+		{"the borrower has dropped its copy", logUnprovable, func(r *rig) { r.b.Copy.Flags |= announce.CopyNone }},
 		{"the borrower is away", logMayLackCommits, func(r *rig) { r.silence(r.b) }},
 		{"the borrower is away, and the rule is off", logProvedComplete, func(r *rig) {
 			r.silence(r.b)
-			r.copyFlags = heartbeat.CopyIntact
+			r.copyFlags = announce.CopyIntact
 			r.cfg.Off = rule.Loan
 		}},
 	} {
@@ -150,7 +151,7 @@ func TestBorrowerIsMissingUnlessItsMachineIsReachable(t *testing.T) {
 		}},
 		{"it is present, but no longer listed", false, func(r *rig) {
 			r.b.Seniority.Served = true
-			r.voters.Seats[1].Mark = heartbeat.Vacant
+			r.voters.Seats[1].Mark = announce.Vacant
 		}},
 		{"only its clone is present", true, func(r *rig) { r.clone(r.b) }},
 		{"its clone is present, and no listed majority is", false, func(r *rig) {
@@ -173,7 +174,7 @@ func TestBorrowerIsMissingUnlessItsMachineIsReachable(t *testing.T) {
 func TestLoanIsOpenOnlyIfAPresentListedVoterNamesABorrower(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the lender names a borrower", true, unchanged},
-		{"the lender names none", false, func(r *rig) { r.c.Copy.Sole = heartbeat.Machine{} }},
+		{"the lender names none", false, func(r *rig) { r.c.Copy.Sole = announce.Machine{} }},
 		{"the lender is silent", false, func(r *rig) { r.silence(r.c) }},
 		{"the lender is not the listed machine", false, func(r *rig) { r.c.Mark++ }},
 	} {
@@ -215,10 +216,10 @@ func TestCandidateWithoutAQuorumMayHaveBeenTheLastMaster(t *testing.T) {
 			r.c.left = true
 		}},
 		{"it is no candidate", false, func(r *rig) { r.c.Flags &^= heartbeat.FlagCandidate }},
-		{"it was upgraded", false, func(r *rig) { r.restart(r.c).Copy.Flags = heartbeat.CopyCommits }},
+		{"it was upgraded", false, func(r *rig) { r.restart(r.c).Copy.Flags = announce.CopyCommits }},
 		{"it was upgraded after its term", true, func(r *rig) {
 			r.followed.Instance = r.c.Instance
-			r.restart(r.c).Copy.Flags = heartbeat.CopyCommits
+			r.restart(r.c).Copy.Flags = announce.CopyCommits
 		}},
 		{"it has appeared after this instance won", false, (*rig).winWithAllVotes},
 	} {
@@ -303,7 +304,7 @@ func TestWinnerWaitsForTheVotersToReportTheirLogs(t *testing.T) {
 func TestForcedWinnerKnowsItsLogCompleteIfItsOwnVotesAreAQuorum(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"its copy is intact", true, unchanged},
-		{"its copy may have lost records", false, func(r *rig) { r.copyFlags &^= heartbeat.CopyIntact }},
+		{"its copy may have lost records", false, func(r *rig) { r.copyFlags &^= announce.CopyIntact }},
 		{"the quorum needs another voter", false, func(r *rig) { r.voters.Quorum = 2 }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -334,11 +335,11 @@ func TestWinnerWorksWithoutAProofOnlyIfNoneIsExpectedOrRequired(t *testing.T) {
 		{"the absent voter keeps no copy", true, func(r *rig) { r.keepNoCopy(r.c) }},
 		{"the absent voter keeps no copy, and commits are durable", false, func(r *rig) {
 			r.keepNoCopy(r.c)
-			r.copyFlags |= heartbeat.CopyDurable
+			r.copyFlags |= announce.CopyDurable
 		}},
 		{"commits are durable, but a voter has no quorum", true, func(r *rig) {
 			r.dropQuorumCommits(r.b)
-			r.copyFlags |= heartbeat.CopyDurable
+			r.copyFlags |= announce.CopyDurable
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -424,7 +425,7 @@ func TestAgreedListWithoutThisDirectoryShowsThatTheClusterIsOlder(t *testing.T) 
 	for _, c := range []rigCase[bool]{
 		{"the list has this directory", false, unchanged},
 		{"the list has another directory of this name", true, func(r *rig) { r.disk.Mark++ }},
-		{"no list is agreed", false, func(r *rig) { r.b.Voters = heartbeat.Voters{} }},
+		{"no list is agreed", false, func(r *rig) { r.b.Voters = announce.Voters{} }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)

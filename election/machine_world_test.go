@@ -11,6 +11,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
@@ -482,7 +483,7 @@ func TestGreatestEpochNeitherOverflowsNorIsGrantedTwice(t *testing.T) {
 	n.runUntil(master, 2*down)
 	w.run(3 * delay) // world fails on a packet that cannot be sent
 	rival := w.fake(low).masterOfEpoch(heartbeat.MaxEpoch)
-	rival.p.Traits = heartbeat.TraitLone // Both were elected alone, so their ids decide.
+	rival.p.Traits = announce.TraitLone // Both were elected alone, so their ids decide.
 	rival.send(heartbeat.KindHeartbeat)
 	rival.stepDown().send(heartbeat.KindHeartbeat)
 	w.run(3 * delay)
@@ -504,7 +505,7 @@ func TestGreatestEpochNeitherOverflowsNorIsGrantedTwice(t *testing.T) {
 // The list may be all that is left of the state. The peers accept no list from a master with a lower epoch.
 func TestNewEpochExceedsThatOfTheListOfVoters(t *testing.T) {
 	w := newWorld(t)
-	n := w.node(me, quorum(1), saved(election.State{Unsure: true, Voters: heartbeat.Voters{Epoch: 50, Quorum: 1}}))
+	n := w.node(me, quorum(1), saved(election.State{Unsure: true, Voters: announce.Voters{Epoch: 50, Quorum: 1}}))
 
 	n.runUntil(claiming, 10*time.Second)
 	w.run(flight)

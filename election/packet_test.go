@@ -6,6 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 func withFormerName(r *rig) { r.formerNodeID = [4]byte{1} }
@@ -19,7 +20,7 @@ func TestPacketHasAListOfVotersOnlyWithAQuorum(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := followingRig(t)
 			c.vary(r)
-			c.check(t, "has the list", r.nextHeartbeat().Traits.Has(heartbeat.TraitVoters))
+			c.check(t, "has the list", r.nextHeartbeat().Traits.Has(announce.TraitVoters))
 		})
 	}
 }
@@ -68,7 +69,7 @@ func TestFormerMasterRepeatsItsResignationAndTheCauseForAWhile(t *testing.T) {
 			c.vary(r)
 
 			p := r.nextHeartbeat()
-			got := contents{p.Resigned.Instance == r.cfg.Self, p.Traits.Has(heartbeat.TraitCause)}
+			got := contents{p.Resigned.Instance == r.cfg.Self, p.Traits.Has(announce.TraitCause)}
 			c.check(t, "has the resignation and its cause", got)
 		})
 	}
@@ -88,7 +89,7 @@ func TestPacketSaysWhetherThePresentMasterWasElectedInIsolation(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := followingRig(t)
 			c.vary(r)
-			c.check(t, "elected in isolation", r.nextHeartbeat().Traits.Has(heartbeat.TraitLone))
+			c.check(t, "elected in isolation", r.nextHeartbeat().Traits.Has(announce.TraitLone))
 		})
 	}
 }
@@ -100,7 +101,7 @@ func TestMasterThatCommitsByQuorumRequestsALoanInItsPackets(t *testing.T) {
 	r.cfg.Commits = true
 	r.term.borrowRequestSeq = 1
 
-	if flags := r.nextHeartbeat().Copy.Flags; !flags.Has(heartbeat.CopyBorrow) {
+	if flags := r.nextHeartbeat().Copy.Flags; !flags.Has(announce.CopyBorrow) {
 		t.Errorf("flags of the copy = %#x, want the request for a loan among them", flags)
 	}
 }
@@ -147,7 +148,7 @@ func TestUnreadyInstanceIsFlaggedUnhealthyUnlessItIsMaster(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := slaveRig(t)
-			r.unreadyReasons = heartbeat.ReasonMemory
+			r.unreadyReasons = announce.ReasonMemory
 			c.vary(r)
 			c.check(t, "the flag is set", r.nextHeartbeat().Flags.Has(heartbeat.FlagUnhealthy))
 		})
@@ -222,8 +223,8 @@ func TestMasterIsFlaggedForcedOnlyDuringAForcedTerm(t *testing.T) {
 }
 
 func TestMasterReportsThatItIsStartingOnlyUntilItsFirstHealthCheck(t *testing.T) {
-	for _, c := range []rigCase[heartbeat.Reasons]{
-		{"a check is awaited", heartbeat.ReasonStarting, func(r *rig) { r.awaitsHealthCheck = true }},
+	for _, c := range []rigCase[announce.Reasons]{
+		{"a check is awaited", announce.ReasonStarting, func(r *rig) { r.awaitsHealthCheck = true }},
 		{"no check is awaited", 0, unchanged},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/release"
 )
 
@@ -20,7 +21,7 @@ func asksLevels(c *election.Config, _ *election.State) { c.AsksLevels = true }
 
 // announce lets a fake send these levels.
 func (f *fake) announce(levels release.Levels) *fake {
-	f.p.Traits |= heartbeat.TraitSections
+	f.p.Traits |= announce.TraitSections
 	f.p.Levels = levels
 	return f
 }

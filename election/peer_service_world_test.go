@@ -6,6 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 const billing, mailer = 1, 2
@@ -14,7 +15,7 @@ func runsBilling(c *election.Config, _ *election.State) { c.Program = billing }
 
 // runs lets a fake announce a service, or none with 0.
 func (f *fake) runs(program uint32) *fake {
-	f.p.Traits |= heartbeat.TraitSections
+	f.p.Traits |= announce.TraitSections
 	f.p.Program = program
 	return f
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // withTwoRetries leaves no time for a query about the master.
@@ -82,13 +83,13 @@ func TestPacketsCarryTheQueryUntilItIsAnswered(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r.pass(4 * time.Second)
 			r.tickMasterQuery()
-			if !r.nextHeartbeat().Traits.Has(heartbeat.TraitAsks) {
+			if !r.nextHeartbeat().Traits.Has(announce.TraitAsks) {
 				t.Errorf("%s does not send the query after a silence", name)
 			}
 
 			r.receiveFrom(r.c, heartbeat.KindHeartbeat)
 			r.tickMasterQuery()
-			if r.nextHeartbeat().Traits.Has(heartbeat.TraitAsks) {
+			if r.nextHeartbeat().Traits.Has(announce.TraitAsks) {
 				t.Errorf("%s still sends the query after an answer", name)
 			}
 		})
@@ -109,7 +110,7 @@ func TestQueryIsAnsweredIfEitherSideIsMasterOrThereIsNews(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := followingRig(t)
-			r.b.Traits |= heartbeat.TraitAsks
+			r.b.Traits |= announce.TraitAsks
 			r.b.Master = r.followed.Sighting
 			c.vary(r)
 

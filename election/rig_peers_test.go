@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 var rigSecret = [32]byte{1, 2, 3}
@@ -65,7 +66,7 @@ func (r *rig) addDatabase() *peer {
 	p.Node = databaseNode
 	p.Mark = 9
 	p.Flags = heartbeat.FlagVoter
-	p.Seniority = heartbeat.Seniority{}
+	p.Seniority = announce.Seniority{}
 	p.addr = netip.AddrPort{}
 	return p
 }
@@ -156,14 +157,14 @@ func (r *rig) emptyLogs() {
 }
 
 // voterSeatNamed returns a seat with one vote and the mark 1.
-func voterSeatNamed(name string) heartbeat.Seat {
+func voterSeatNamed(name string) announce.Seat {
 	node := heartbeat.NewNodeID("test", name)
-	return heartbeat.Seat{Node: [4]byte(node[:4]), Mark: 1, Votes: 1}
+	return announce.Seat{Node: [4]byte(node[:4]), Mark: 1, Votes: 1}
 }
 
 // votersNamed returns version 5.3 of a list of the rig's cluster. Each letter of names is one voter.
-func votersNamed(quorum uint8, names string) heartbeat.Voters {
-	v := heartbeat.Voters{Epoch: quorumRigEpoch, N: 7<<16 + 3, Quorum: quorum}
+func votersNamed(quorum uint8, names string) announce.Voters {
+	v := announce.Voters{Epoch: quorumRigEpoch, N: 7<<16 + 3, Quorum: quorum}
 	for i, name := range names {
 		v.Seats[i] = voterSeatNamed(string(name))
 	}
@@ -171,7 +172,7 @@ func votersNamed(quorum uint8, names string) heartbeat.Voters {
 }
 
 // votersInWords returns a text such as "2 of ab'c". An apostrophe follows a voter whose mark is not 1.
-func votersInWords(v heartbeat.Voters) string {
+func votersInWords(v announce.Voters) string {
 	names := ""
 	for _, name := range strings.Split("abcde", "") {
 		i, sameMark := v.Find(voterSeatNamed(name))
@@ -187,12 +188,12 @@ func votersInWords(v heartbeat.Voters) string {
 // useQuorum makes this instance and its peers the agreed voters, with a quorum of two.
 func (r *rig) useQuorum() {
 	r.cfg.Quorum = 2
-	voters := heartbeat.Voters{Epoch: r.lastTerm, N: 1, Quorum: 2}
+	voters := announce.Voters{Epoch: r.lastTerm, N: 1, Quorum: 2}
 	voters.Add(r.self().seat())
 	for _, p := range r.peers {
 		p.Quorum = 2
 		p.Wish = 1
-		p.Traits |= heartbeat.TraitVoters
+		p.Traits |= announce.TraitVoters
 		voters.Add(p.seat())
 	}
 
@@ -206,20 +207,20 @@ func (r *rig) useQuorum() {
 func (r *rig) useCommits() {
 	r.useQuorum()
 	r.cfg.Commits = true
-	r.copyFlags = heartbeat.CopyIntact
+	r.copyFlags = announce.CopyIntact
 	for _, p := range r.peers {
-		p.Copy.Flags = heartbeat.CopyCommits | heartbeat.CopyIntact
+		p.Copy.Flags = announce.CopyCommits | announce.CopyIntact
 	}
 }
 
 // keepNoCopy makes p a voter without a copy of the cache, which has not lent its votes.
-func (r *rig) keepNoCopy(p *peer) { r.lendVotes(p, heartbeat.Machine{}) }
+func (r *rig) keepNoCopy(p *peer) { r.lendVotes(p, announce.Machine{}) }
 
 // lendVotes makes p a voter without a copy of the cache, which has lent its votes to the given machine.
-func (*rig) lendVotes(p *peer, to heartbeat.Machine) {
+func (*rig) lendVotes(p *peer, to announce.Machine) {
 	p.Flags &^= heartbeat.FlagCandidate
 	p.Log = heartbeat.LogPos{}
-	p.Copy.Flags |= heartbeat.CopyNone
+	p.Copy.Flags |= announce.CopyNone
 	p.Copy.Sole = to
 }
 
@@ -227,7 +228,7 @@ func (*rig) lendVotes(p *peer, to heartbeat.Machine) {
 func (*rig) dropQuorumCommits(p *peer) { p.Copy.Flags = 0 }
 
 // storeEverywhere makes v the list of voters that this instance and all peers have stored.
-func (r *rig) storeEverywhere(v heartbeat.Voters) {
+func (r *rig) storeEverywhere(v announce.Voters) {
 	r.voters = v
 	r.publishedVoters = v
 	r.disk.Voters = v
@@ -238,11 +239,11 @@ func (r *rig) storeEverywhere(v heartbeat.Voters) {
 
 // dropAgreedVoters makes the present list of voters this instance's own choice, on which the cluster has never agreed.
 func (r *rig) dropAgreedVoters() {
-	own := heartbeat.Voters{Quorum: r.voters.Quorum, Seats: r.voters.Seats}
-	r.storeEverywhere(heartbeat.Voters{})
+	own := announce.Voters{Quorum: r.voters.Quorum, Seats: r.voters.Seats}
+	r.storeEverywhere(announce.Voters{})
 	r.voters = own
 	r.disk.Served = false
-	r.disk.Since = heartbeat.Version{}
+	r.disk.Since = announce.Version{}
 }
 
 // makeClusterNew lets this instance know of no agreed list and of no term.
@@ -347,5 +348,5 @@ func (r *rig) offerSpare() {
 // dropQuorumSetting leaves this instance without a quorum, while its peers have one.
 func (r *rig) dropQuorumSetting() {
 	r.cfg.Quorum = 0
-	r.storeEverywhere(heartbeat.Voters{})
+	r.storeEverywhere(announce.Voters{})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // These are the time limits of a rig. A master's lease lasts 4 s.
@@ -84,7 +85,7 @@ func quorumRig(t *testing.T) *rig {
 		Voters:   votersNamed(2, "abc"),
 		Mark:     1,
 		Served:   true,
-		Since:    heartbeat.Version{Epoch: 1},
+		Since:    announce.Version{Epoch: 1},
 	}
 	r := newRig(t, cfg, saved, time.Minute)
 
@@ -92,13 +93,13 @@ func quorumRig(t *testing.T) *rig {
 	r.template = peer{firstHeardAt: r.startedAt, packetCount: 100}
 	r.template.Packet = heartbeat.Packet{
 		Flags:     heartbeat.FlagVoter,
-		Traits:    heartbeat.TraitTold | heartbeat.TraitVoters,
+		Traits:    announce.TraitTold | announce.TraitVoters,
 		Seq:       1,
 		Quorum:    2,
 		Votes:     1,
 		Wish:      1,
 		Mark:      1,
-		Seniority: heartbeat.Seniority{Sent: true},
+		Seniority: announce.Seniority{Sent: true},
 	}
 	r.settle()
 
@@ -115,7 +116,7 @@ func bootedRig(t *testing.T) *rig {
 	cfg.Self = heartbeat.InstanceID{'b', 0xff}
 
 	r := newRig(t, cfg, State{MaxEpoch: 7, Reigned: 7}, 0)
-	r.template.Packet = heartbeat.Packet{Traits: heartbeat.TraitTold, Seq: 10, Votes: 1}
+	r.template.Packet = heartbeat.Packet{Traits: announce.TraitTold, Seq: 10, Votes: 1}
 	return r
 }
 

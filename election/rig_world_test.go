@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // copying tells a machine that its copy of the cache is not whole.
@@ -455,11 +456,11 @@ func (w *world) runUntilMaster(n *node) {
 func seatedAs(b byte, n uint64) option {
 	return func(c *election.Config, s *election.State) {
 		c.Cluster, c.Quorum, c.Commits = "test", 2, true
-		*s = election.State{Reigned: 1, Mark: uint16(b), Served: true, Voters: heartbeat.Voters{Epoch: 1, Quorum: 2}}
+		*s = election.State{Reigned: 1, Mark: uint16(b), Served: true, Voters: announce.Voters{Epoch: 1, Quorum: 2}}
 		s.Progress.Reached = heartbeat.LogPos{Epoch: 1, N: n}
 		for i, voter := range []byte{me, low, high} {
 			node := config(voter).Node
-			seat := heartbeat.Seat{Node: [4]byte(node[:4]), Mark: uint16(voter), Votes: 1}
+			seat := announce.Seat{Node: [4]byte(node[:4]), Mark: uint16(voter), Votes: 1}
 			s.Voters.Add(seat)
 			s.Progress.Voters[i].Voter = seat.Machine()
 			s.Progress.Voters[i].Reached = heartbeat.LogPos{Epoch: 1, N: 5}
@@ -521,7 +522,7 @@ func promoteWait(d time.Duration) option {
 
 // withTraits makes a fake send the field Traits.
 func withTraits(f *fake) *fake {
-	f.p.Traits = heartbeat.TraitTold
+	f.p.Traits = announce.TraitTold
 	return f
 }
 

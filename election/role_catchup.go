@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // A new master starts its work only when it has the whole log of the cache. So an optional handover waits for a
@@ -53,7 +54,7 @@ func (m *eligibility) noteConfirmedData(in SlaveReceived) {
 
 // serviceWorks reports whether this master's service is of use to its clients. If not, a wait protects nothing.
 func (m *eligibility) serviceWorks() bool {
-	const down = heartbeat.ReasonHealth | heartbeat.ReasonAddress | heartbeat.ReasonCommand | heartbeat.ReasonStarting
+	const down = announce.ReasonHealth | announce.ReasonAddress | announce.ReasonCommand | announce.ReasonStarting
 	return !m.unfitReasons().Has(down)
 }
 

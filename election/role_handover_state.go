@@ -43,7 +43,7 @@ func kindOfOrder(in Handover) handoverKind {
 func (k handoverKind) isOptional() bool { return k == kindOptionalMove || k == kindOptionalDrain }
 
 // takesAnySuccessor reports whether the master accepts even a successor that has one of the problems in
-// heartbeat.Hindering, such as an unwritable state directory. The master does so in a drain and in a compulsory
+// announce.Hindering, such as an unwritable state directory. The master does so in a drain and in a compulsory
 // handover, because it is not meant to stay master.
 func (k handoverKind) takesAnySuccessor() bool { return k == kindOptionalDrain || k == kindCompulsory }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // The caller of a switchover to b stops waiting. That must not affect another handover that is under way.
@@ -179,7 +180,7 @@ func TestHinderedPeerTakesOverOnlyByNameOrAsALastResort(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			r.seekSuccessor()
-			r.b.Reasons = heartbeat.ReasonAddress
+			r.b.Reasons = announce.ReasonAddress
 			c.vary(r)
 			r.clearOutput()
 
@@ -198,7 +199,7 @@ func TestStartingPeerTakesOverOnlyAsALastResort(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			r.seekSuccessor()
-			r.b.Reasons = heartbeat.ReasonStarting
+			r.b.Reasons = announce.ReasonStarting
 			c.vary(r)
 			r.clearOutput()
 
@@ -242,7 +243,7 @@ func TestHandoverWaitsForATestWriteIfThereIsNoOtherPeerAndNoHurry(t *testing.T) 
 			r.allowWait()
 		}},
 		{"there is another candidate", "asks c", func(r *rig) { r.c.Flags |= heartbeat.FlagCandidate }},
-		{"the write has failed", "fails", func(r *rig) { r.b.Reasons = heartbeat.ReasonDisk }},
+		{"the write has failed", "fails", func(r *rig) { r.b.Reasons = announce.ReasonDisk }},
 		{"the peer has fallen silent", "fails", func(r *rig) { r.silence(r.b) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -309,7 +309,7 @@ type claimOrder struct {
 	isNamedSuccessor bool // the previous master has named this instance as its successor
 	partialCopy      bool // this instance's copy of the cache is incomplete
 	hasAllAckedPuts  bool // its cache surely has everything that the previous master acknowledged
-	// unfitness measures how unfit this instance is to be master, and is 0 if it is fit. See heartbeat.Reasons.Burden.
+	// unfitness measures how unfit this instance is to be master, and is 0 if it is fit. See announce.Reasons.Burden.
 	unfitness int
 	position  uint16
 	logLength uint64

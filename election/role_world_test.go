@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // The slave a keeps requesting a handover to a peer that is absent. The master reports one start and one failure for
@@ -307,8 +308,8 @@ func TestSlavesKeepTheMajorityUntilTheMastersWorkHasStopped(t *testing.T) {
 // A peer has the position 1, so this slave is second in the order of takeover. It is first if the peer reports a reason
 // for not being ready. Only a failed health check makes the peer ineligible too.
 func TestUnreadySlaveRanksLastWhateverItsPosition(t *testing.T) {
-	for _, why := range []heartbeat.Reasons{
-		0, heartbeat.ReasonStarting, heartbeat.ReasonCommand, heartbeat.ReasonHealth,
+	for _, why := range []announce.Reasons{
+		0, announce.ReasonStarting, announce.ReasonCommand, announce.ReasonHealth,
 	} {
 		t.Run(fmt.Sprint("reasons=", why), func(t *testing.T) {
 			w, n, itsMaster := slaveWithMaster(t)
@@ -316,7 +317,7 @@ func TestUnreadySlaveRanksLastWhateverItsPosition(t *testing.T) {
 			preferred.p.Position, preferred.p.Flags = 1, heartbeat.FlagCandidate
 			preferred.p.Reasons = why
 			if why != 0 {
-				preferred.p.Traits = heartbeat.TraitTold | heartbeat.TraitReasons
+				preferred.p.Traits = announce.TraitTold | announce.TraitReasons
 				preferred.p.Flags |= heartbeat.FlagUnhealthy
 			}
 			preferred.send(heartbeat.KindHeartbeat)
@@ -332,7 +333,7 @@ func TestUnreadySlaveRanksLastWhateverItsPosition(t *testing.T) {
 			}
 
 			for _, p := range v.Peers {
-				if p.ID == preferred.id() && (p.Why != why || p.Eligible != (why != heartbeat.ReasonHealth)) {
+				if p.ID == preferred.id() && (p.Why != why || p.Eligible != (why != announce.ReasonHealth)) {
 					t.Errorf("peer = %+v, want the reasons %b, and eligible unless unhealthy", p, why)
 				}
 			}
@@ -343,11 +344,11 @@ func TestUnreadySlaveRanksLastWhateverItsPosition(t *testing.T) {
 // Earlier releases do not read the reasons, so the flag for an unhealthy instance is set too.
 func TestHeartbeatsSayWhyAnInstanceIsNotReady(t *testing.T) {
 	w, n, _ := slaveWithMaster(t)
-	n.step(election.Readiness{Unready: heartbeat.ReasonDisk})
+	n.step(election.Readiness{Unready: announce.ReasonDisk})
 	n.step(election.Health{OK: false})
 	w.run(2 * delay)
 	p := n.lastSent(heartbeat.KindHeartbeat)
-	want := heartbeat.ReasonDisk | heartbeat.ReasonHealth
+	want := announce.ReasonDisk | announce.ReasonHealth
 	if p.Reasons != want || p.Why() != want || n.m.View(w.now).Why != want || !p.Flags.Has(heartbeat.FlagUnhealthy) {
 		t.Errorf("sent %b, flags %b; want reasons %b", p.Reasons, p.Flags, want)
 	}
@@ -374,7 +375,7 @@ func TestNewMasterAwaitsItsCheck(t *testing.T) {
 	for _, awaits := range []bool{true, false} {
 		n.step(election.Readiness{AwaitsCheck: awaits})
 		w.run(2 * delay)
-		if got := n.lastSent(heartbeat.KindHeartbeat).Reasons.Has(heartbeat.ReasonStarting); got != awaits {
+		if got := n.lastSent(heartbeat.KindHeartbeat).Reasons.Has(announce.ReasonStarting); got != awaits {
 			t.Errorf("the master awaits its check: %v; it says that it is starting: %v", awaits, got)
 		}
 	}
@@ -382,7 +383,7 @@ func TestNewMasterAwaitsItsCheck(t *testing.T) {
 
 // A claim carries no reasons. So an instance that is not ready claims with the position 0, which ranks last.
 func TestUnreadyClaimsLast(t *testing.T) {
-	for why, want := range map[heartbeat.Reasons]uint16{0: 1, heartbeat.ReasonCommand: 0} {
+	for why, want := range map[announce.Reasons]uint16{0: 1, announce.ReasonCommand: 0} {
 		t.Run(fmt.Sprint("reasons=", why), func(t *testing.T) {
 			w, n, _ := slaveWithMaster(t, func(c *election.Config, _ *election.State) { c.Position = 1 })
 			n.step(election.Readiness{Unready: why})
@@ -398,9 +399,9 @@ func TestUnreadyClaimsLast(t *testing.T) {
 // Unless the operator names a successor, the master also chooses none that is less fit than itself.
 func TestPlannedHandoverWaitsForAReadySlave(t *testing.T) {
 	w, n, a, b := masterWithSlaves(t, func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
-	slavesReport := func(why heartbeat.Reasons) {
+	slavesReport := func(why announce.Reasons) {
 		for _, f := range []*fake{a, b} {
-			f.p.Traits, f.p.Reasons = heartbeat.TraitTold|heartbeat.TraitReasons, why
+			f.p.Traits, f.p.Reasons = announce.TraitTold|announce.TraitReasons, why
 			f.send(heartbeat.KindHeartbeat)
 		}
 		w.run(flight)
@@ -408,7 +409,7 @@ func TestPlannedHandoverWaitsForAReadySlave(t *testing.T) {
 	}
 
 	// With failing disks on both slaves, the handover fails at once.
-	slavesReport(heartbeat.ReasonDisk)
+	slavesReport(announce.ReasonDisk)
 	if err := n.m.CanHandOver(w.now, heartbeat.InstanceID{}); err != election.ErrNoHeir {
 		t.Errorf("to slaves without a disk: %v, want ErrNoHeir", err)
 	}
@@ -419,7 +420,7 @@ func TestPlannedHandoverWaitsForAReadySlave(t *testing.T) {
 	}
 
 	// A slave that is starting is awaited, until HandoverWait is over.
-	slavesReport(heartbeat.ReasonStarting)
+	slavesReport(announce.ReasonStarting)
 	n.step(election.Handover{To: b.id()})
 	w.run(delay)
 	if strings.Contains(n.kinds(), "prepare") {

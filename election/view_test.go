@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // The last term had the epoch 7, so the claim has the next one.
@@ -20,9 +21,9 @@ func TestViewOfAClaimerHasTheEpochOfItsClaim(t *testing.T) {
 // commitToDisk lets all instances commit by a quorum, and acknowledge a record only once it is on disk.
 func (r *rig) commitToDisk() {
 	r.cfg.Commits = true
-	r.copyFlags = heartbeat.CopyDurable
+	r.copyFlags = announce.CopyDurable
 	for _, p := range r.peers {
-		p.Copy.Flags = heartbeat.CopyCommits | heartbeat.CopyDurable
+		p.Copy.Flags = announce.CopyCommits | announce.CopyDurable
 	}
 }
 
@@ -31,10 +32,10 @@ func TestViewNamesTheVotersThatDoNotCommitToDisk(t *testing.T) {
 
 	for _, c := range []rigCase[names]{
 		{"all commit to disk", names{}, unchanged},
-		{"one commits to memory", names{inMemory: "b"}, func(r *rig) { r.b.Copy.Flags = heartbeat.CopyCommits }},
+		{"one commits to memory", names{inMemory: "b"}, func(r *rig) { r.b.Copy.Flags = announce.CopyCommits }},
 		{"one has no quorum", names{earlier: "b"}, func(r *rig) { r.dropQuorumCommits(r.b) }},
 		{"one keeps no copy", names{}, func(r *rig) {
-			r.b.Copy.Flags = heartbeat.CopyCommits | heartbeat.CopyNone
+			r.b.Copy.Flags = announce.CopyCommits | announce.CopyNone
 		}},
 		{"a spare runs an early release", names{}, func(r *rig) { r.add("d") }},
 		{"a voter's previous process did", names{}, func(r *rig) { r.silence(r.add("b")) }},
@@ -274,7 +275,7 @@ func TestHandoverToAnyPeerNeedsAFitOneInContact(t *testing.T) {
 		{"a peer is fit", nil, unchanged},
 		{"it misses our packets", ErrNoHeir, func(r *rig) { r.deafen(r.b) }},
 		{"it is drained", ErrNoHeir, func(r *rig) { r.b.Flags |= heartbeat.FlagDrained }},
-		{"its disk fails", ErrNoHeir, func(r *rig) { r.b.Reasons = heartbeat.ReasonDisk }},
+		{"its disk fails", ErrNoHeir, func(r *rig) { r.b.Reasons = announce.ReasonDisk }},
 		{"a hand-over waits for a silent peer", ErrBusy, orderHandoverToSilentPeer},
 		{"the operator has abandoned that one", nil, func(r *rig) {
 			orderHandoverToSilentPeer(r)
@@ -296,7 +297,7 @@ func TestHandoverToANamedPeerIsAllowedAlthoughItsDiskFails(t *testing.T) {
 	r := quorumRig(t)
 	r.lead(r.b)
 	r.silence(r.c)
-	r.b.Reasons = heartbeat.ReasonDisk
+	r.b.Reasons = announce.ReasonDisk
 
 	if err := r.CanHandOver(r.now, r.b.Instance); err != nil {
 		t.Errorf("CanHandOver = %v, want nil", err)

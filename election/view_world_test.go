@@ -7,6 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // The master has three peers: one that cannot become master, one with the position 1, and one that has left. Its view
@@ -289,7 +290,7 @@ func TestMasterThatShutsDownIsNotEligible(t *testing.T) {
 
 func TestMasterAnnouncesAtOnceThatItsWorkHasStarted(t *testing.T) {
 	_, n, _, _ := masterWithSlaves(t)
-	n.step(election.Readiness{Unready: heartbeat.ReasonStarting})
+	n.step(election.Readiness{Unready: announce.ReasonStarting})
 	n.clear()
 
 	n.step(election.Readiness{})

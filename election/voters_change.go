@@ -5,6 +5,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // A master changes the list of voters in small steps, so that any majority before a step overlaps any majority after
@@ -12,7 +13,7 @@ import (
 
 // voterChange is the last change of the voters that a master has made.
 type voterChange struct {
-	previousList heartbeat.Voters // the list before the change; zero if the change cannot be taken back
+	previousList announce.Voters // the list before the change; zero if the change cannot be taken back
 	at           time.Duration
 }
 
@@ -38,7 +39,7 @@ func (m *Machine) updateVoters() {
 		}
 
 		// An instance without a quorum stores no list of voters.
-		storing := m.sumVotes(func(p *peer) bool { return m.inTwoWayContact(p) && p.Traits.Has(heartbeat.TraitVoters) })
+		storing := m.sumVotes(func(p *peer) bool { return m.inTwoWayContact(p) && p.Traits.Has(announce.TraitVoters) })
 		next = m.voters
 		if !m.state.Reigns() || !m.ruleOn(rule.Agreed) || storing < firstMasterVotes(next.Quorum) {
 			return
@@ -71,7 +72,7 @@ func (m *Machine) updateVoters() {
 
 // nextVoters returns the next list of voters on the way to want, or the present list if the master has to wait. If the
 // last change has failed, it returns the list from before that.
-func (m *Machine) nextVoters(want heartbeat.Voters) heartbeat.Voters {
+func (m *Machine) nextVoters(want announce.Voters) announce.Voters {
 	t := &m.term
 	switch {
 	case m.mustUndoVoterChange():
@@ -89,7 +90,7 @@ func (m *Machine) nextVoters(want heartbeat.Voters) heartbeat.Voters {
 		return m.voters
 	}
 
-	next := m.voters.Step(want, func(v heartbeat.Voters) bool {
+	next := m.voters.Step(want, func(v announce.Voters) bool {
 		// The quorum is raised for a moment if a new voter is added before an old one is removed.
 		widens := v.Quorum > max(want.Quorum, m.voters.Quorum)
 		if widens && !m.ruleOn(rule.AddFirst) {
@@ -130,7 +131,7 @@ func (m *leadership) majorityStoredVoters() bool {
 
 // wouldKeepLease reports whether at least half of this master's lease would remain if only the votes of the
 // voters in v counted.
-func (m *leadership) wouldKeepLease(v heartbeat.Voters) bool {
+func (m *leadership) wouldKeepLease(v announce.Voters) bool {
 	now := m.voters
 	m.voters = v
 	lasts := m.groupMajorityExpiresAt(m.term.firstSeq, m.term.epoch, true) >= m.now+m.lease()/2

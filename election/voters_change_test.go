@@ -6,6 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // listInWords returns this instance's list of voters with its version, such as "2 of abc, 5.3".
@@ -104,7 +105,7 @@ func TestMasterMakesTheFirstListOnceEnoughVotersCanStoreIt(t *testing.T) {
 		}},
 		{"a slave only updates its own choice", "2 of abc, 0.0", func(r *rig) {
 			r.state = heartbeat.StateSlave
-			r.voters = heartbeat.Voters{}
+			r.voters = announce.Voters{}
 		}},
 		{"an instance without a quorum has no list", "0 of , 0.0", (*rig).dropQuorumSetting},
 		{"the rule is off", "2 of abc, 0.0", func(r *rig) { r.cfg.Off = rule.Agreed }},

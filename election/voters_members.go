@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // The caller stores and replicates the list of members. The election only learns which members an operator has removed.
@@ -18,18 +19,18 @@ type Members struct {
 
 // Removal says that an operator has declared a member gone.
 type Removal struct {
-	Member heartbeat.Machine
+	Member announce.Machine
 	// Final is true if the member may never vote or be master again. Otherwise it may return as a spare.
 	Final bool
 	// List is the version of the list of voters at the time of the removal. If the member returns, its earlier time as
 	// a voter gives it no priority over the spares.
-	List heartbeat.Version
+	List announce.Version
 }
 
 const removedMessage = "this instance was removed from the cluster"
 
 // isRemoved reports whether an operator has removed the member with this id and mark for good.
-func (m *membership) isRemoved(s heartbeat.Seat) bool {
+func (m *membership) isRemoved(s announce.Seat) bool {
 	return slices.ContainsFunc(m.cfg.Members.Removals, func(r Removal) bool {
 		return r.Final && r.Member == s.Machine()
 	})
@@ -37,7 +38,7 @@ func (m *membership) isRemoved(s heartbeat.Seat) bool {
 
 // wasRemoved reports whether this instance was removed for good.
 func (m *leadership) wasRemoved() bool {
-	return m.isRemoved(heartbeat.Seat{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark})
+	return m.isRemoved(announce.Seat{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark})
 }
 
 // lostSeniority reports whether p has lost its priority for a place among the voters. Normally those that became voters
@@ -118,8 +119,8 @@ func (m *Machine) forget(name string) {
 
 			// Include the section Copy. Without it the peers would take the silent instance for one without a
 			// quorum, and a new master would not wait for its committed records.
-			q.Copy.Flags = p.Copy.Flags & (heartbeat.CopyCommits | heartbeat.CopyDurable | heartbeat.CopyNone)
-			q.Traits.Set(p.commitsByQuorum(), heartbeat.TraitSections)
+			q.Copy.Flags = p.Copy.Flags & (announce.CopyCommits | announce.CopyDurable | announce.CopyNone)
+			q.Traits.Set(p.commitsByQuorum(), announce.TraitSections)
 			m.out.Send = append(m.out.Send, Message{Packet: q, Everyone: true, To: to})
 		}
 	}

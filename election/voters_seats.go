@@ -8,6 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // This file decides who should have a seat, that is, a place on the list of voters. See PROTOCOL.md §6.4. The seats go
@@ -19,8 +20,8 @@ func (m *membership) usesVoterList() bool { return m.cfg.Quorum > 0 && m.ruleOn(
 
 // wantedVoters returns the list of voters that this instance would choose now. A slave uses it to predict what the
 // master will do. A silent voter stays on the list unless a running instance can replace it.
-func (m *leadership) wantedVoters() heartbeat.Voters {
-	var present heartbeat.Voters
+func (m *leadership) wantedVoters() announce.Voters {
+	var present announce.Voters
 	if m.votersAgreed() {
 		present = m.voters
 	}
@@ -36,7 +37,7 @@ func (m *leadership) wantedVoters() heartbeat.Voters {
 	})
 
 	// The running instances get the seats in that order. Seats that are left stay with their present voters.
-	v := heartbeat.Voters{Quorum: m.wantedQuorum(contenders)}
+	v := announce.Voters{Quorum: m.wantedQuorum(contenders)}
 	all := 0
 	for _, p := range contenders {
 		v.Add(p.seat())
@@ -146,15 +147,15 @@ func (m *leadership) wantedQuorum(contenders []*peer) uint8 {
 // became voters earliest are preferred, so the key is the version of the list of voters that first included p. An
 // instance without such a version sorts last. A voter without a quorum sends none and sorts first, as does a
 // witness database that votes for this master.
-func (m *leadership) seniority(p *peer) heartbeat.Version {
-	var first heartbeat.Version
+func (m *leadership) seniority(p *peer) announce.Version {
+	var first announce.Version
 	switch {
 	case !m.votersAgreed() || !m.ruleOn(rule.Senior) || m.masterIgnoresSeniority():
 		return first
 	case !p.Seniority.Sent && m.isListedVoter(p), p.isWitness() && p.Promise.Instance == m.cfg.Self:
 		return first
 	case p.Seniority.Since == first, m.lostSeniority(p):
-		return heartbeat.Version{Epoch: math.MaxUint64}
+		return announce.Version{Epoch: math.MaxUint64}
 	}
 	return p.Seniority.Since
 }
@@ -195,7 +196,7 @@ func (m *leadership) updateSeniority() {
 	since := m.disk.Since
 	switch {
 	case m.cfg.Votes == 0, m.lostSeniority(m.self()) && !m.isAgreedVoter(m.self()):
-		since = heartbeat.Version{}
+		since = announce.Version{}
 	case since.Epoch == 0 && m.isAgreedVoter(m.self()):
 		since = m.voters.Version()
 	}
@@ -222,7 +223,7 @@ func (m *leadership) dropSeniorityIfReplaced(p *peer) {
 	ranSteadily := m.now >= m.noVotingUntil && m.now >= m.reportStallUntil
 	wasThere := hasMaster && ranSteadily
 	if lostSeat && wasThere && !m.offersSeat {
-		m.disk.Since = heartbeat.Version{}
+		m.disk.Since = announce.Version{}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // A silent or stopping voter stays listed unless a spare replaces it. "2 of abc" is a quorum of 2 of the voters a, b
@@ -52,9 +53,9 @@ func TestQuorumIsLoweredOnlyIfAFullListCannotReachIt(t *testing.T) {
 	}
 
 	for _, c := range []rigCase[uint8]{
-		{"only the size of the list is in the way", 8, withInstancesAndQuorum(heartbeat.MaxSeats+1, 16)},
-		{"all instances together cannot reach it", 16, withInstancesAndQuorum(heartbeat.MaxSeats, 16)},
-		{"the full list reaches it", 9, withInstancesAndQuorum(heartbeat.MaxSeats+1, 9)},
+		{"only the size of the list is in the way", 8, withInstancesAndQuorum(announce.MaxSeats+1, 16)},
+		{"all instances together cannot reach it", 16, withInstancesAndQuorum(announce.MaxSeats, 16)},
+		{"the full list reaches it", 9, withInstancesAndQuorum(announce.MaxSeats+1, 9)},
 		{"the list has room, but a peer has too many votes", 2, func(r *rig) {
 			r.b.Wish = 3
 			r.c.left = true
@@ -163,15 +164,15 @@ func TestSpareOfAnAgreedListVotesOnlyForAMaster(t *testing.T) {
 // The voters a and b are configured with the quorum 2, and c with 3. The agreed quorum changes only if more than half
 // of the votes have another setting. join adds one peer for each letter.
 func TestQuorumFollowsTheSettingOfMostPresentAndFormerVoters(t *testing.T) {
-	join := func(r *rig, names string, quorum uint8, seniority heartbeat.Seniority) {
+	join := func(r *rig, names string, quorum uint8, seniority announce.Seniority) {
 		for _, name := range names {
 			p := r.add(string(name))
 			p.Quorum = quorum
 			p.Seniority = seniority
 		}
 	}
-	newcomer := heartbeat.Seniority{Sent: true}
-	formerVoter := heartbeat.Seniority{Sent: true, Served: true}
+	newcomer := announce.Seniority{Sent: true}
+	formerVoter := announce.Seniority{Sent: true, Served: true}
 	haveNoMajority := func(r *rig) {
 		r.cfg.Quorum = 4
 		join(r, "d", 3, formerVoter)
@@ -184,7 +185,7 @@ func TestQuorumFollowsTheSettingOfMostPresentAndFormerVoters(t *testing.T) {
 			r.b.Seniority = newcomer
 		}},
 		{"former voters count", 3, func(r *rig) { join(r, "de", 3, formerVoter) }},
-		{"early releases count", 3, func(r *rig) { join(r, "de", 3, heartbeat.Seniority{}) }},
+		{"early releases count", 3, func(r *rig) { join(r, "de", 3, announce.Seniority{}) }},
 		{"newcomers do not", 2, func(r *rig) { join(r, "de", 3, newcomer) }},
 		{"no setting has a majority", 2, haveNoMajority},
 		{"under a forced master the most votes win", 3, func(r *rig) {
@@ -232,7 +233,7 @@ func TestSeniorityIsTheListThatFirstIncludedAVoter(t *testing.T) {
 			r.b.Seniority.Since.Epoch = quorumRigEpoch + 1
 		}},
 		{"another voter was declared gone", since, func(r *rig) { r.declareGone(r.c) }},
-		{"a listed early release", first, func(r *rig) { r.b.Seniority = heartbeat.Seniority{} }},
+		{"a listed early release", first, func(r *rig) { r.b.Seniority = announce.Seniority{} }},
 		{"an unlisted database", last, func(r *rig) { r.d = r.addDatabase() }},
 		{"one that votes for this master", first, func(r *rig) {
 			r.d = r.addDatabase()
@@ -294,7 +295,7 @@ func TestOwnSeniorityLastsUntilTheInstanceHasNoVotesOrIsDeclaredGone(t *testing.
 	loseSeat := func(r *rig) { r.storeEverywhere(votersNamed(2, "bcd")) }
 
 	for _, c := range []rigCase[uint64]{
-		{"it has just become a voter", quorumRigEpoch, func(r *rig) { r.disk.Since = heartbeat.Version{} }},
+		{"it has just become a voter", quorumRigEpoch, func(r *rig) { r.disk.Since = announce.Version{} }},
 		{"it has been one for long", 1, unchanged},
 		{"it has lost its seat", 1, loseSeat},
 		{"it is configured without votes", 0, func(r *rig) { r.cfg.Votes = 0 }},

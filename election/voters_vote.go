@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // promise is the vote that this instance has given to one instance, possibly itself. Until it expires, no
@@ -327,7 +328,7 @@ func (m *leadership) awaitsStoredVotes() bool {
 // disk. A slave does not wait like that for any other claimer.
 func (m *eligibility) backOffForSuccessor(sender *peer) {
 	named := m.masterResigned() && m.resignation.Heir == sender.Instance && m.ruleOn(rule.Heir)
-	storing := sender.State == heartbeat.StateClaiming && sender.Asks == 0 && !sender.Why().Has(heartbeat.ReasonDisk)
+	storing := sender.State == heartbeat.StateClaiming && sender.Asks == 0 && !sender.Why().Has(announce.ReasonDisk)
 	isFirstAndRecent := sender.claimAttempts == 1 && m.now < m.noMasterSince+maxDiskWait
 	if named && storing && isFirstAndRecent {
 		sender.backoffUntil = m.now + m.timers.Backoff

@@ -6,6 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // reinstallWithPeer gives this instance and b new state directories, which are not on the list of voters.
@@ -417,7 +418,7 @@ func TestSlaveBacksOffWhileTheNamedSuccessorStoresItsFirstClaim(t *testing.T) {
 		{"an earlier master has named it", false, func(r *rig) { r.resignation.Epoch-- }},
 		{"it does not claim", false, func(r *rig) { r.b.State = heartbeat.StateSlave }},
 		{"it asks for votes already", false, (*rig).askForVote},
-		{"it reports a faulty disk", false, func(r *rig) { r.b.Reasons = heartbeat.ReasonDisk }},
+		{"it reports a faulty disk", false, func(r *rig) { r.b.Reasons = announce.ReasonDisk }},
 		{"its first claim has failed", false, func(r *rig) { r.b.claimAttempts = 2 }},
 		{"it has taken too long", false, func(r *rig) { r.now += maxDiskWait }},
 		{"the rule is off", false, func(r *rig) { r.cfg.Off = rule.Heir }},

@@ -9,19 +9,20 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // One of three voters starts with a state that it cannot trust (Unsure). It may have promised its vote before, so it
 // chooses a new mark, and its vote counts only once a master has listed that mark.
 func TestInstanceThatLostItsStateVotesOnlyAfterItIsListedAgain(t *testing.T) {
 	w := newWorld(t)
-	list := heartbeat.Voters{Epoch: 1, Quorum: 2}
+	list := announce.Voters{Epoch: 1, Quorum: 2}
 	a, b := w.voter(low, 2), w.voter(high, 2)
 	for _, node := range []heartbeat.NodeID{config(me).Node, a.p.Node, b.p.Node} {
-		list.Add(heartbeat.Seat{Node: [4]byte(node[:4]), Mark: 1, Votes: 1})
+		list.Add(announce.Seat{Node: [4]byte(node[:4]), Mark: 1, Votes: 1})
 	}
 	for _, f := range []*fake{a, b} {
-		f.p.Traits, f.p.Mark, f.p.Wish, f.p.Voters = heartbeat.TraitTold|heartbeat.TraitVoters, 1, 1, list
+		f.p.Traits, f.p.Mark, f.p.Wish, f.p.Voters = announce.TraitTold|announce.TraitVoters, 1, 1, list
 	}
 
 	// Its own vote and that of a do not elect it.
@@ -51,17 +52,17 @@ func TestInstanceThatLostItsStateVotesOnlyAfterItIsListedAgain(t *testing.T) {
 func TestVoteOfAPeerWithALaterListDoesNotCount(t *testing.T) {
 	w := newWorld(t)
 	a, x := w.voter(low, 2), w.voter(high, 2)
-	voters := func(epoch uint64, nodes ...heartbeat.NodeID) heartbeat.Voters {
-		list := heartbeat.Voters{Epoch: epoch, Quorum: 2}
+	voters := func(epoch uint64, nodes ...heartbeat.NodeID) announce.Voters {
+		list := announce.Voters{Epoch: epoch, Quorum: 2}
 		for _, node := range nodes {
-			list.Add(heartbeat.Seat{Node: [4]byte(node[:4]), Mark: 1, Votes: 1})
+			list.Add(announce.Seat{Node: [4]byte(node[:4]), Mark: 1, Votes: 1})
 		}
 		return list
 	}
 
 	self, gone, other := config(me).Node, heartbeat.NodeID{98}, heartbeat.NodeID{99}
 	for _, f := range []*fake{a, x} {
-		f.p.Traits, f.p.Mark, f.p.Wish = heartbeat.TraitTold|heartbeat.TraitVoters, 1, 1
+		f.p.Traits, f.p.Mark, f.p.Wish = announce.TraitTold|announce.TraitVoters, 1, 1
 	}
 	a.grants, a.p.Voters, x.p.Voters = false, voters(1, self, a.p.Node, gone), voters(3, a.p.Node, x.p.Node, other)
 
@@ -167,7 +168,7 @@ func TestStepWaitsForVotersOfTheMaster(t *testing.T) {
 	n := w.node(me, quorum(2))
 	voter := func(id byte) *fake {
 		f := w.voter(id, 2)
-		f.p.Traits, f.p.Wish, f.p.Mark = heartbeat.TraitVoters, 1, uint16(id)
+		f.p.Traits, f.p.Wish, f.p.Mark = announce.TraitVoters, 1, uint16(id)
 		return f
 	}
 	voter(high) // keeps the lease, and never stores the list
@@ -197,18 +198,18 @@ func TestReturningVoterIsJoiningUntilItHasItsSeatBack(t *testing.T) {
 	for _, lends := range []bool{true, false} {
 		t.Run(fmt.Sprint("lends=", lends), func(t *testing.T) {
 			w := newWorld(t)
-			n := w.node(me, quorum(2), saved(election.State{Mark: 1, Served: true, Since: heartbeat.Version{Epoch: 1}}))
-			list := heartbeat.Voters{Epoch: 5, Quorum: 2}
+			n := w.node(me, quorum(2), saved(election.State{Mark: 1, Served: true, Since: announce.Version{Epoch: 1}}))
+			list := announce.Voters{Epoch: 5, Quorum: 2}
 			voters := []*fake{w.voter(high, 2).masterOfEpoch(5), w.voter(high+1, 2), w.voter(high+2, 2)}
 			for _, f := range voters {
-				list.Add(heartbeat.Seat{Node: [4]byte(f.p.Node[:4]), Mark: 1, Votes: 1})
+				list.Add(announce.Seat{Node: [4]byte(f.p.Node[:4]), Mark: 1, Votes: 1})
 			}
 
 			// Three other instances have the seats. The first is the master, which sends a seniority only if its
 			// release lends seats and gives them back.
 			for i, f := range voters {
-				f.p.Traits, f.p.Wish, f.p.Mark, f.p.Voters = heartbeat.TraitVoters|heartbeat.TraitSections, 1, 1, list
-				f.p.Seniority = heartbeat.Seniority{Sent: lends || i > 0, Served: true, Since: list.Version()}
+				f.p.Traits, f.p.Wish, f.p.Mark, f.p.Voters = announce.TraitVoters|announce.TraitSections, 1, 1, list
+				f.p.Seniority = announce.Seniority{Sent: lends || i > 0, Served: true, Since: list.Version()}
 			}
 			w.run(2 * delay)
 			if !n.m.View(w.now).Joining {
@@ -232,13 +233,13 @@ func TestJoiningLastsUntilTheLastStep(t *testing.T) {
 
 	// publish lets the two peers send a list that has them and the given others.
 	publish := func(number uint32, q uint8, others ...[4]byte) {
-		list := heartbeat.Voters{Epoch: 5, N: number, Quorum: q}
+		list := announce.Voters{Epoch: 5, N: number, Quorum: q}
 		for _, node := range append(others, [4]byte(voters[0].p.Node[:4]), [4]byte(voters[1].p.Node[:4])) {
-			list.Add(heartbeat.Seat{Node: node, Mark: 1, Votes: 1})
+			list.Add(announce.Seat{Node: node, Mark: 1, Votes: 1})
 		}
 		for _, f := range voters {
-			f.p.Traits, f.p.Wish, f.p.Mark, f.p.Voters = heartbeat.TraitVoters|heartbeat.TraitSections, 1, 1, list
-			f.p.Seniority = heartbeat.Seniority{Sent: true, Served: true, Since: heartbeat.Version{Epoch: 1}}
+			f.p.Traits, f.p.Wish, f.p.Mark, f.p.Voters = announce.TraitVoters|announce.TraitSections, 1, 1, list
+			f.p.Seniority = announce.Seniority{Sent: true, Served: true, Since: announce.Version{Epoch: 1}}
 		}
 		w.run(2 * down)
 	}
@@ -674,18 +675,18 @@ func TestForceIsAdvisedOnlyIfVotersAreMissing(t *testing.T) {
 
 	// It also does so beside a reinstalled voter, whose mark is not the listed one.
 	w := newWorld(t)
-	seat := func(b byte, mark uint16) heartbeat.Seat {
+	seat := func(b byte, mark uint16) announce.Seat {
 		node := config(b).Node
-		return heartbeat.Seat{Node: [4]byte(node[:4]), Mark: mark, Votes: 1}
+		return announce.Seat{Node: [4]byte(node[:4]), Mark: mark, Votes: 1}
 	}
-	list := heartbeat.Voters{
+	list := announce.Voters{
 		Epoch:  1,
 		Quorum: 2,
-		Seats:  [heartbeat.MaxSeats]heartbeat.Seat{seat(me, 1), seat(low, 2), seat(high, 3)},
+		Seats:  [announce.MaxSeats]announce.Seat{seat(me, 1), seat(low, 2), seat(high, 3)},
 	}
 	n = w.node(me, quorum(2), saved(election.State{Reigned: 1, Mark: 1, Voters: list}))
 	reinstalled := w.voter(low, 2)
-	reinstalled.p.Traits, reinstalled.p.Mark, reinstalled.p.Wish = heartbeat.TraitTold|heartbeat.TraitVoters, 9, 1
+	reinstalled.p.Traits, reinstalled.p.Mark, reinstalled.p.Wish = announce.TraitTold|announce.TraitVoters, 9, 1
 	w.run(4 * down)
 	const needsMaster = "1 vote is heard, 2 votes are needed; only a master can give a vote"
 	if v := n.m.View(w.now); !strings.HasPrefix(v.NoMajority, needsMaster) || !v.ForceHelps {

@@ -9,9 +9,10 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
-var someLoan = election.Loan{Known: true, To: heartbeat.Machine{Node: [4]byte{1, 2, 3, 4}, Mark: 0x0506}}
+var someLoan = election.Loan{Known: true, To: announce.Machine{Node: [4]byte{1, 2, 3, 4}, Mark: 0x0506}}
 
 func saveLoan(t *testing.T, s *Store, l election.Loan) {
 	t.Helper()

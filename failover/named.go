@@ -6,6 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // Named describes an instance's name and state directory. [Named.Open] uses it to find the state even if the
@@ -60,10 +61,10 @@ func (d Named) KnowsTerm() bool {
 
 // Member returns the id and the mark by which the voters of a cluster identify the state directory Dir. The instance
 // may be running.
-func (d Named) Member(cluster string) heartbeat.Machine {
+func (d Named) Member(cluster string) announce.Machine {
 	st, _ := (&Store{dir: d.Dir}).load() // returns the zero state if the files cannot be read
 	id := heartbeat.NewNodeID(cluster, readOwner(d.Dir).node)
-	return heartbeat.Machine{Node: [4]byte(id[:4]), Mark: st.Mark}
+	return announce.Machine{Node: [4]byte(id[:4]), Mark: st.Mark}
 }
 
 // ownerWith returns the content of nodeFile for this instance, if the voters know it by the given id.
@@ -104,8 +105,8 @@ func (d Named) identify(st election.State, was owner, fresh, lacksCommitsFlag bo
 	// A state without flagCommits beside a file with the seniority was saved last by a program that ignores the list of
 	// voters. Machines may have been replaced since, so the stored list is discarded.
 	if was.hasSeniority && lacksCommitsFlag {
-		st.Voters = heartbeat.Voters{}
-		st.Since = heartbeat.Version{}
+		st.Voters = announce.Voters{}
+		st.Since = announce.Version{}
 	}
 
 	switch {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // TestProgressIsKept: the last progress is loaded, or the one before it if its write was torn.
@@ -14,7 +15,7 @@ func TestProgressIsKept(t *testing.T) {
 	dir := t.TempDir()
 	at := func(n uint64) (p election.Progress) {
 		p.Reached = heartbeat.LogPos{Epoch: 2, N: n}
-		p.Voters[1] = election.VoterProgress{Voter: heartbeat.Machine{Mark: 7}, Reached: p.Reached}
+		p.Voters[1] = election.VoterProgress{Voter: announce.Machine{Mark: 7}, Reached: p.Reached}
 		return p
 	}
 	run := func(want election.Progress, saves ...uint64) *Store {

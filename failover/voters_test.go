@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // The voters outlive a restart, and an earlier release in between, which writes slots only. One torn
@@ -13,8 +13,8 @@ import (
 func TestVotersAreKept(t *testing.T) {
 	dir := t.TempDir()
 	s, _ := open(t, dir)
-	st := election.State{MaxEpoch: 3, Mark: 7, Voters: heartbeat.Voters{Epoch: 3, Quorum: 2}}
-	st.Voters.Add(heartbeat.Seat{Node: [4]byte{1}, Mark: 7, Votes: 1})
+	st := election.State{MaxEpoch: 3, Mark: 7, Voters: announce.Voters{Epoch: 3, Quorum: 2}}
+	st.Voters.Add(announce.Seat{Node: [4]byte{1}, Mark: 7, Votes: 1})
 	first := st
 	for range 2 {
 		if err := s.Save(st); err != nil {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 func codec(t testing.TB, cluster string, generation uint64, keys ...Key) *Codec {
@@ -292,12 +294,12 @@ func laterPacket() *Packet {
 // Packets of the first release end with the heard list, and so does one without traits.
 func TestTraits(t *testing.T) {
 	c := codec(t, "orders", 3, key1)
-	for _, traits := range []Traits{0, TraitTold, TraitTold | TraitLone, TraitTold | TraitAsks, TraitTold | TraitReasons, TraitTold | TraitCause} {
+	for _, traits := range []announce.Traits{0, announce.TraitTold, announce.TraitTold | announce.TraitLone, announce.TraitTold | announce.TraitAsks, announce.TraitTold | announce.TraitReasons, announce.TraitTold | announce.TraitCause} {
 		p := fullPacket()
-		if p.Traits = traits; traits.Has(TraitReasons) {
-			p.Reasons = ReasonDisk | ReasonStarting
+		if p.Traits = traits; traits.Has(announce.TraitReasons) {
+			p.Reasons = announce.ReasonDisk | announce.ReasonStarting
 		}
-		if traits.Has(TraitCause) {
+		if traits.Has(announce.TraitCause) {
 			p.Cause = 3
 		}
 		b, err := c.Seal(nil, p)
@@ -307,7 +309,7 @@ func TestTraits(t *testing.T) {
 		if more := len(b) - len(vector(t, "signed.hex")); (more == 0) != (traits == 0) {
 			t.Errorf("traits %b: %d bytes more", traits, more)
 		}
-		if end := b[:len(b)-tagSize]; traits.Has(TraitReasons) && !bytes.HasSuffix(end, []byte{0x41, 0x12, 0x00}) {
+		if end := b[:len(b)-tagSize]; traits.Has(announce.TraitReasons) && !bytes.HasSuffix(end, []byte{0x41, 0x12, 0x00}) {
 			t.Errorf("it ends with % x", end[len(end)-3:])
 		}
 		var got Packet
@@ -483,4 +485,25 @@ func BenchmarkOpen(b *testing.B) {
 			}
 		}
 	})
+}
+
+// A packet carries the voters. The longest list fits beside as many peers as an instance names then.
+func TestVotersOnTheWire(t *testing.T) {
+	c := codec(t, "default", 0, Key{1})
+	p := fullPacket()
+	p.Name, p.Heard = strings.Repeat("x", MaxName), make([]Heard, 32)
+	p.Traits = announce.TraitTold | announce.TraitVoters | announce.TraitReasons | announce.TraitCause
+	p.Mark, p.Wish = 7, 2
+	p.Voters = announce.Voters{Epoch: MaxEpoch, N: 7, Quorum: 8}
+	for i := range byte(announce.MaxSeats) {
+		p.Voters.Add(announce.Seat{Node: [4]byte{i, 1}, Mark: 9, Votes: 1})
+	}
+	b, err := c.Seal(nil, p)
+	if err != nil || len(b) > MaxSize {
+		t.Fatalf("%d bytes, %v", len(b), err)
+	}
+	var got Packet
+	if err := c.Open(b, &got); err != nil || got.Voters != p.Voters || got.Mark != 7 || got.Wish != 2 || p.Voters.Total() != announce.MaxSeats {
+		t.Errorf("%+v, %v, want %+v", got.Voters, err, p.Voters)
+	}
 }

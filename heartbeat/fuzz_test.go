@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"pgregory.net/rapid"
 )
 
@@ -108,10 +109,10 @@ func genPacket(t *rapid.T) *Packet {
 		p.Cache = netip.AddrPortFrom(ip, port)
 	}
 	if rapid.Bool().Draw(t, "sections") {
-		p.Traits = TraitSections
-		p.Copy.Flags = CopyFlags(rapid.Byte().Draw(t, "copy"))
+		p.Traits = announce.TraitSections
+		p.Copy.Flags = announce.CopyFlags(rapid.Byte().Draw(t, "copy"))
 		node := id.Draw(t, "sole")
-		p.Copy.Sole = Machine{Node: [4]byte(node[:4]), Mark: rapid.Uint16().Draw(t, "sole's mark")}
+		p.Copy.Sole = announce.Machine{Node: [4]byte(node[:4]), Mark: rapid.Uint16().Draw(t, "sole's mark")}
 	}
 	for range rapid.IntRange(0, MaxHeard).Draw(t, "heard") {
 		p.Heard = append(p.Heard, Heard{id.Draw(t, "heard").Prefix(), rapid.Uint32().Draw(t, "heard seq")})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/schemes"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/witness"
@@ -41,7 +42,7 @@ type register struct {
 	Ordered bool `json:"ordered,omitempty"`
 
 	// Sole names a master that may have committed cache records which no other machine has, because the witness has let
-	// its vote count for that master's copy. See PROTOCOL.md §6.9. It has the six bytes of a heartbeat.Machine.
+	// its vote count for that master's copy. See PROTOCOL.md §6.9. It has the six bytes of a announce.Machine.
 	Sole []byte `json:"sole,omitempty"`
 	// SoleEpoch is the epoch of the master that Sole names. The other instances may learn of its term in no other way.
 	SoleEpoch uint64 `json:"sole_epoch,omitempty"`
@@ -232,24 +233,24 @@ func (r register) withShortLease() register {
 
 // voters decodes the list of voters that is stored in the database. It returns an empty list if the stored
 // one is invalid or missing.
-func (r register) voters() (v heartbeat.Voters) {
+func (r register) voters() (v announce.Voters) {
 	_, err := binary.Decode(r.Voters, binary.BigEndian, &v)
 	if err != nil || v.Epoch > heartbeat.MaxEpoch || v.Total() >= 2*int(v.Quorum) {
-		return heartbeat.Voters{}
+		return announce.Voters{}
 	}
 	return v
 }
 
 // borrower returns the master that commits cache records alone with the witness's vote, or zero if there is none.
-func (r register) borrower() (m heartbeat.Machine) {
+func (r register) borrower() (m announce.Machine) {
 	_, _ = binary.Decode(r.Sole, binary.BigEndian, &m) // fails if there is none
 	return m
 }
 
 // seat returns the witness's entry in the list of voters. The entry contains a hash of the witness's id. A
 // wiped database gets a new id, and therefore counts as a new voter.
-func (r register) seat() heartbeat.Seat {
+func (r register) seat() announce.Seat {
 	sum := sha256.Sum256([]byte(r.ID))
-	mark := 1 + binary.BigEndian.Uint16(sum[:])%(heartbeat.Vacant-1)
-	return heartbeat.Seat{Node: [4]byte(Node[:4]), Mark: mark, Votes: 1}
+	mark := 1 + binary.BigEndian.Uint16(sum[:])%(announce.Vacant-1)
+	return announce.Seat{Node: [4]byte(Node[:4]), Mark: mark, Votes: 1}
 }

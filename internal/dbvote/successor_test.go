@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 
@@ -18,8 +19,8 @@ func successor(t *testing.T, resignedIn uint64) *machine {
 	a.now += time.Second
 	a.sends(2, true, b.id)
 	said := a.asks()
-	b.voters = heartbeat.Voters{Epoch: 1, Quorum: 2}
-	b.voters.Add(heartbeat.Seat{Node: [4]byte(said.Node[:4]), Mark: said.Mark, Votes: said.Wish})
+	b.voters = announce.Voters{Epoch: 1, Quorum: 2}
+	b.voters.Add(announce.Seat{Node: [4]byte(said.Node[:4]), Mark: said.Mark, Votes: said.Wish})
 	b.sends(0, false, a.id)
 	b.asks()
 	b.seq++

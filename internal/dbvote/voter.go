@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 
@@ -82,10 +83,10 @@ type sentHeartbeat struct {
 	ended       heartbeat.Resignation // the master that has resigned or died, if the sender knows of one
 	heard       []string              // ids of the instances from which the sender receives heartbeats
 	hearsMaster bool                  // whether one of those instances is master
-	voters      heartbeat.Voters      // the list of voters that the sender has stored
+	voters      announce.Voters       // the list of voters that the sender has stored
 	// machine is the sender's id and mark. The database stores them while the sender commits cache records alone.
-	machine  heartbeat.Machine
-	copy     heartbeat.CopyFlags  // says whether the sender borrows or returns the witness's vote
+	machine  announce.Machine
+	copy     announce.CopyFlags   // says whether the sender borrows or returns the witness's vote
 	votes    int                  // how many votes the sender has; 0 until they begin to count after its start
 	votesFor heartbeat.InstanceID // the instance to which the sender has promised its votes
 }
@@ -139,7 +140,7 @@ func (v *Voter) Sent(p *heartbeat.Packet) {
 		heard:  v.sent.heard[:0],
 		voters: p.Voters,
 	}
-	s.machine = heartbeat.Machine{Node: [4]byte(p.Node[:4]), Mark: p.Mark}
+	s.machine = announce.Machine{Node: [4]byte(p.Node[:4]), Mark: p.Mark}
 	s.copy = p.Copy.Flags
 
 	if !p.Flags.Has(heartbeat.FlagEmbargo) {

@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // packet builds the heartbeat that the witness would send if it were an instance.
@@ -16,7 +17,7 @@ func (v *Voter) packet() *heartbeat.Packet {
 		Kind:     heartbeat.KindHeartbeat,
 		State:    heartbeat.StateSlave,
 		Flags:    heartbeat.FlagVoter,
-		Traits:   heartbeat.TraitTold | heartbeat.TraitVoters | heartbeat.TraitSections,
+		Traits:   announce.TraitTold | announce.TraitVoters | announce.TraitSections,
 		Node:     Node,
 		Name:     Name,
 		Instance: v.id,
@@ -38,7 +39,7 @@ func (v *Voter) packet() *heartbeat.Packet {
 
 	// The witness's vote does not count before the witness is in the list of voters.
 	p.Flags.Set(!v.voteCounts(), heartbeat.FlagEmbargo)
-	p.Copy.Flags = heartbeat.CopyCommits | heartbeat.CopyNone | heartbeat.CopyIntact
+	p.Copy.Flags = announce.CopyCommits | announce.CopyNone | announce.CopyIntact
 	p.Copy.Sole = v.reg.borrower()
 	p.MaxEpoch = v.reg.SoleEpoch
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
@@ -21,8 +22,8 @@ type machine struct {
 	now time.Duration
 	seq uint64
 
-	voters heartbeat.Voters    // as it has them stored
-	word   heartbeat.CopyFlags // what its packets say about a loan
+	voters announce.Voters    // as it has them stored
+	word   announce.CopyFlags // what its packets say about a loan
 }
 
 func newMachine(t *testing.T, name byte, at *witness.State, register string) *machine {
@@ -109,8 +110,8 @@ func TestIntroduced(t *testing.T) {
 	if said == nil || !said.Flags.Has(heartbeat.FlagEmbargo) || a.v.Err() == nil {
 		t.Fatalf("a new register says %+v, want that it does not vote yet", said)
 	}
-	a.voters = heartbeat.Voters{Epoch: 1, Quorum: 2}
-	a.voters.Add(heartbeat.Seat{Node: [4]byte(said.Node[:4]), Mark: said.Mark, Votes: said.Wish})
+	a.voters = announce.Voters{Epoch: 1, Quorum: 2}
+	a.voters.Add(announce.Seat{Node: [4]byte(said.Node[:4]), Mark: said.Mark, Votes: said.Wish})
 	a.sends(1, true, b.id)
 	if said = a.asks(); said.Flags.Has(heartbeat.FlagEmbargo) || a.voted(said) != a.seq || said.Voters != a.voters || a.v.Err() != nil {
 		t.Errorf("says %+v, want a vote, and the voters", said)
@@ -456,8 +457,8 @@ func TestOtherCluster(t *testing.T) {
 }
 
 // listing returns a list of voters that contains the present register.
-func listing(at *witness.State, epoch uint64) heartbeat.Voters {
-	v := heartbeat.Voters{Epoch: epoch, Quorum: 2}
+func listing(at *witness.State, epoch uint64) announce.Voters {
+	v := announce.Voters{Epoch: epoch, Quorum: 2}
 	v.Add(parse(at.Value).seat())
 	return v
 }

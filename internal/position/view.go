@@ -7,6 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // View returns the current state of this instance and its peers. The list of peers starts with the master,
@@ -21,10 +22,10 @@ func (m *Machine) View(now time.Duration) election.View {
 		GuardLeft: max(0, m.guard().Until-m.now),
 	}
 
-	v.Why.Set(!m.cfg.Candidate, heartbeat.ReasonWitness)
-	v.Why.Set(m.disk.Drained, heartbeat.ReasonDrained)
-	v.Why.Set(m.unhealthy, heartbeat.ReasonHealth)
-	v.Why.Set(m.now < m.pauseUntil, heartbeat.ReasonPaused)
+	v.Why.Set(!m.cfg.Candidate, announce.ReasonWitness)
+	v.Why.Set(m.disk.Drained, announce.ReasonDrained)
+	v.Why.Set(m.unhealthy, announce.ReasonHealth)
+	v.Why.Set(m.now < m.pauseUntil, announce.ReasonPaused)
 	if m.now < m.pauseUntil {
 		v.Pause = m.pauseWhy
 		v.PauseLeft = m.pauseUntil - m.now

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
@@ -23,20 +23,20 @@ const maxEntries = 256
 
 // Member is a state directory, with the labels that it had at the last contact.
 type Member struct {
-	ID      heartbeat.Machine `json:"id"`
-	Name    string            `json:"name"`
-	Addr    netip.AddrPort    `json:"address"`
-	Version string            `json:"version,omitempty"`
-	Seen    time.Time         `json:"seen"`
+	ID      announce.Machine `json:"id"`
+	Name    string           `json:"name"`
+	Addr    netip.AddrPort   `json:"address"`
+	Version string           `json:"version,omitempty"`
+	Seen    time.Time        `json:"seen"`
 	// Replaces is the directory that the machine had before it was installed anew or replaced under the same name.
-	Replaces heartbeat.Machine `json:"replaces,omitzero"`
+	Replaces announce.Machine `json:"replaces,omitzero"`
 }
 
 // Removal is a member that an operator has declared gone. Its field Seen is the time of the removal.
 type Removal struct {
 	Member
-	Final bool              `json:"final"`
-	List  heartbeat.Version `json:"list"`
+	Final bool             `json:"final"`
+	List  announce.Version `json:"list"`
 }
 
 // List has the present members and the removed ones. A List is never changed in place.
@@ -141,7 +141,7 @@ func later(a, b time.Time) time.Time {
 }
 
 // Find returns the member with the id of m, whatever its mark is.
-func (l List) Find(m heartbeat.Machine) (_ Member, known bool) {
+func (l List) Find(m announce.Machine) (_ Member, known bool) {
 	if i := slices.IndexFunc(l.Members, func(e Member) bool { return e.ID.Node == m.Node }); i >= 0 {
 		return l.Members[i], true
 	}

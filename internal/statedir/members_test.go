@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 func member(node byte, mark uint16, seen int64) []Member {
-	id := heartbeat.Machine{Node: [4]byte{node}, Mark: mark}
+	id := announce.Machine{Node: [4]byte{node}, Mark: mark}
 	return []Member{{ID: id, Name: string(rune(node)), Seen: time.Unix(seen, 0)}}
 }
 
@@ -52,7 +52,7 @@ func TestListsConverge(t *testing.T) {
 			l, m := &lists[r.IntN(3)], member('a'+byte(r.IntN(4)), uint16(r.IntN(2)), r.Int64N(20))
 			switch r.IntN(4) {
 			case 0:
-				*l = l.Remove(m, Removal{Final: r.IntN(2) == 0, List: heartbeat.Version{Epoch: step}}, m[0].Seen)
+				*l = l.Remove(m, Removal{Final: r.IntN(2) == 0, List: announce.Version{Epoch: step}}, m[0].Seen)
 			case 1:
 				*l = l.Merge(lists[r.IntN(3)])
 			default:

@@ -9,6 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // node is one instance: its process, its clock, its disk, its workload.
@@ -87,9 +88,9 @@ type node struct {
 	beatAt   time.Duration // when it last sent as a master
 	closedAt time.Duration // since when it works with its guard closed; 0 = it does not
 	thawedAt time.Duration
-	held     bool              // drained, or sick
-	seat     heartbeat.Machine // as its last packet had it
-	list     heartbeat.Version // of the voters in its last packet
+	held     bool             // drained, or sick
+	seat     announce.Machine // as its last packet had it
+	list     announce.Version // of the voters in its last packet
 
 	startedWith election.State // the stored state at the last start
 }

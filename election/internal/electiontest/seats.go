@@ -6,14 +6,15 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // seatsSeen is what the checker knows of the lists of voters, from the packets that carry them.
 type seatsSeen struct {
-	latest heartbeat.Voters
+	latest announce.Voters
 	// roster has the voters of the last full list that a majority has stored, and those of all later lists. So a
 	// voter that a master has removed without a replacement still counts as one of the cluster.
-	roster   []heartbeat.Seat
+	roster   []announce.Seat
 	complete bool // the roster is the latest list
 
 	actedAt    time.Duration // of the scenario's last action
@@ -28,7 +29,7 @@ const maxChanges = 30
 // sentVoters follows the list of voters, which must come to rest (L6).
 func (c *checker) sentVoters(n *node, p *heartbeat.Packet) {
 	k := &c.seats
-	n.seat, n.list = heartbeat.Machine{Node: [4]byte(p.Node[:4]), Mark: p.Mark}, p.Voters.Version()
+	n.seat, n.list = announce.Machine{Node: [4]byte(p.Node[:4]), Mark: p.Mark}, p.Voters.Version()
 	if k.latest.Older(&p.Voters) {
 		if !k.latest.Same(p.Voters) {
 			c.votersChanged(n)
@@ -66,7 +67,7 @@ func (c *checker) votersChanged(by *node) {
 }
 
 // anyAt reports whether match is true for a node that has the seat s.
-func (c *checker) anyAt(s heartbeat.Seat, match func(*node) bool) bool {
+func (c *checker) anyAt(s announce.Seat, match func(*node) bool) bool {
 	return slices.ContainsFunc(c.s.nodes, func(n *node) bool { return n.seat == s.Machine() && match(n) })
 }
 
@@ -114,7 +115,7 @@ func (c *checker) mayWait() bool {
 func (c *checker) voterNames() string {
 	var names []string
 	for _, n := range c.s.nodes {
-		if _, listed := c.seats.latest.Find(heartbeat.Seat{Node: n.seat.Node, Mark: n.seat.Mark}); listed {
+		if _, listed := c.seats.latest.Find(announce.Seat{Node: n.seat.Node, Mark: n.seat.Mark}); listed {
 			names = append(names, n.spec.Name)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // sent looks at each packet that leaves.
@@ -12,7 +13,7 @@ func (c *checker) sent(n *node, p *heartbeat.Packet) {
 	c.sentVoters(n, p)
 	switch {
 	case p.State == heartbeat.StateClaiming:
-	case !p.Traits.Has(heartbeat.TraitAsks) || p.State != heartbeat.StateSlave:
+	case !p.Traits.Has(announce.TraitAsks) || p.State != heartbeat.StateSlave:
 		n.askedAt = 0
 	case n.askedAt == 0:
 		n.askedAt = s.now

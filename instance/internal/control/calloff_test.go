@@ -15,6 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 func failure(why string) []election.Event {
@@ -107,12 +108,12 @@ func countingControl(inSync bool) (*Control, *inputCounter) {
 func TestFailbackWaitsUntilThePreferredMachineIsInSync(t *testing.T) {
 	for name, tt := range map[string]struct {
 		inSync bool
-		own    heartbeat.Reasons
+		own    announce.Reasons
 		want   int
 	}{
 		"in sync":                   {true, 0, 1},
 		"out of sync":               {false, 0, 0},
-		"the service does not work": {false, heartbeat.ReasonCommand, 1},
+		"the service does not work": {false, announce.ReasonCommand, 1},
 	} {
 		c, inputs := countingControl(tt.inSync)
 		v, _ := readyPreferred{}.View()

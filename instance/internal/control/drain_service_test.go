@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // successorPhase is the state of the only successor b, as the drained master sees it. The field named from is the time
@@ -21,7 +22,7 @@ import (
 type successorPhase struct {
 	from     time.Duration
 	state    heartbeat.State
-	why      heartbeat.Reasons
+	why      announce.Reasons
 	isSilent bool
 	failure  int64 // This is the time of the failed start that b reports, or 0.
 	// crashesEvery is the time between two crashes of the service, which no heartbeat shows. It is 0 without crashes.
@@ -72,7 +73,7 @@ func (m *drainedMaster) View() (election.View, error) {
 
 	phase := m.phase()
 	p := election.PeerView{ID: successorID, Name: "b", State: phase.state, Why: phase.why, Confirmed: true}
-	p.Eligible = !p.Why.Has(heartbeat.Barring) && (!m.hasPositions || !p.State.Reigns())
+	p.Eligible = !p.Why.Has(announce.Barring) && (!m.hasPositions || !p.State.Reigns())
 	if phase.isSilent {
 		p.Age = time.Since(m.orderedAt) - phase.from
 	}
@@ -152,10 +153,10 @@ func TestDrainSucceedsOnlyIfTheServiceCanGoOn(t *testing.T) {
 	const slave, master = heartbeat.StateSlave, heartbeat.StateMaster
 	ready := successorPhase{state: slave}
 	hasFailed := successorPhase{state: slave, failure: 1}
-	starts := successorPhase{state: master, why: heartbeat.ReasonStarting}
+	starts := successorPhase{state: master, why: announce.ReasonStarting}
 	silent := successorPhase{state: slave, isSilent: true}
 	givesUp := func(from time.Duration) successorPhase {
-		return successorPhase{from: from, state: slave, why: heartbeat.ReasonPaused, failure: 2}
+		return successorPhase{from: from, state: slave, why: announce.ReasonPaused, failure: 2}
 	}
 	works := func(from time.Duration) successorPhase { return successorPhase{from: from, state: master} }
 
@@ -176,7 +177,7 @@ func TestDrainSucceedsOnlyIfTheServiceCanGoOn(t *testing.T) {
 			cause:  "fallen silent",
 		},
 		"it waits for a restart, and then works": {
-			phases: phases{ready, works(0), {from: 3 * s, state: master, why: heartbeat.ReasonCommand}, works(4 * s)},
+			phases: phases{ready, works(0), {from: 3 * s, state: master, why: announce.ReasonCommand}, works(4 * s)},
 			takes:  9 * s,
 		},
 		"it crashes between the heartbeats": {
@@ -185,11 +186,11 @@ func TestDrainSucceedsOnlyIfTheServiceCanGoOn(t *testing.T) {
 			cause:  "a typo",
 		},
 		"the successor pauses": {
-			phases: phases{ready, silent, {from: 5 * s, state: slave, why: heartbeat.ReasonLate}, works(8 * s)},
+			phases: phases{ready, silent, {from: 5 * s, state: slave, why: announce.ReasonLate}, works(8 * s)},
 			takes:  13 * s,
 		},
 		"the successor is late as master": {
-			phases: phases{ready, {state: master, why: heartbeat.ReasonLate}},
+			phases: phases{ready, {state: master, why: announce.ReasonLate}},
 			takes:  5 * s,
 		},
 		"its instance restarts after the failure": {
@@ -198,7 +199,7 @@ func TestDrainSucceedsOnlyIfTheServiceCanGoOn(t *testing.T) {
 			cause:  "a typo",
 		},
 		"the successor is drained too": {
-			phases: phases{ready, {state: slave, why: heartbeat.ReasonDrained}},
+			phases: phases{ready, {state: slave, why: announce.ReasonDrained}},
 			takes:  2 * s,
 			cause:  "all instances were drained",
 		},
@@ -233,7 +234,7 @@ func TestDrainUnderProtocol33WaitsForASuccessorThatStaysMaster(t *testing.T) {
 func TestDrainFailsAtItsTimeLimitAndStays(t *testing.T) {
 	for deadline, want := range map[time.Duration]time.Duration{time.Minute: time.Minute, time.Hour: 10 * time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
-			starts := successorPhase{state: heartbeat.StateMaster, why: heartbeat.ReasonStarting}
+			starts := successorPhase{state: heartbeat.StateMaster, why: announce.ReasonStarting}
 			m := &drainedMaster{phases: []successorPhase{{state: heartbeat.StateSlave}, starts}}
 
 			began := time.Now()
@@ -252,8 +253,8 @@ func TestDrainFailsAtItsTimeLimitAndStays(t *testing.T) {
 func TestRepeatedDrainMakesTheSameCheckAndUndoesNothing(t *testing.T) {
 	const slave = heartbeat.StateSlave
 	for successor, mustFail := range map[successorPhase]bool{
-		{state: heartbeat.StateMaster}:              false,
-		{state: slave, why: heartbeat.ReasonPaused}: true,
+		{state: heartbeat.StateMaster}:             false,
+		{state: slave, why: announce.ReasonPaused}: true,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			m := &drainedMaster{phases: []successorPhase{{state: slave}, successor}}
@@ -280,7 +281,7 @@ func TestDrainFailsIfTheInstanceIsResumedDuringTheWait(t *testing.T) {
 
 func TestDrainWithoutADeadlineDoesNotWaitForTheService(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		starts := successorPhase{state: heartbeat.StateMaster, why: heartbeat.ReasonStarting}
+		starts := successorPhase{state: heartbeat.StateMaster, why: announce.ReasonStarting}
 		m := &drainedMaster{phases: []successorPhase{{state: heartbeat.StateSlave}, starts}}
 
 		began := time.Now()

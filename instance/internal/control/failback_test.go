@@ -12,6 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // TestFailbackWaits: only the preferred machine gets the role back, not the one that is next
@@ -28,7 +29,7 @@ func TestFailbackWaits(t *testing.T) {
 		Confirmed: true,
 	}
 	other, hindered, silent := first, first, first
-	other.Set, hindered.Why, silent.Age = 3, heartbeat.ReasonDisk, time.Minute
+	other.Set, hindered.Why, silent.Age = 3, announce.ReasonDisk, time.Minute
 	for name, tt := range map[string]struct {
 		peer        election.PeerView
 		maintenance time.Duration

@@ -10,19 +10,20 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // A forced promotion that the election has dropped is not ordered again, because its operator may have given up
 // unnoticed. The timeout says what hindered it.
 func TestForcedOrderIsGivenOnce(t *testing.T) {
-	slave := election.View{State: heartbeat.StateSlave, Why: heartbeat.ReasonCopying}
+	slave := election.View{State: heartbeat.StateSlave, Why: announce.ReasonCopying}
 	claiming := election.View{State: heartbeat.StateClaiming}
 	hopeless := election.View{State: heartbeat.StateClaiming, NoMajority: "1 vote is heard"}
 	follows := election.View{State: heartbeat.StateSlave, Follow: heartbeat.Sighting{Instance: heartbeat.InstanceID{2}}}
 	silent := follows
 	silent.FollowAge = time.Hour
 	unsaved := election.View{State: heartbeat.StateSlave, Unsaved: true}
-	drained := election.View{State: heartbeat.StateSlave, Drained: true, Why: heartbeat.ReasonDrained}
+	drained := election.View{State: heartbeat.StateSlave, Drained: true, Why: announce.ReasonDrained}
 	for name, tt := range map[string]struct {
 		first, then election.View
 		ending      string // of the error after the timeout

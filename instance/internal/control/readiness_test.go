@@ -12,11 +12,12 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // besideProvider returns the facts of an instance without a service, whose peer has a command and an address.
 func besideProvider() *diagnose.Facts {
-	service := heartbeat.ServiceOf(1, 1, 7) | heartbeat.ServiceCommand
+	service := announce.ServiceOf(1, 1, 7) | announce.ServiceCommand
 	return &diagnose.Facts{
 		Now:      time.Now(),
 		Settings: &config.Settings{Election: config.Election{Delay: time.Second, Retries: 5}},

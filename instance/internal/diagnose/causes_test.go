@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
@@ -33,7 +33,7 @@ func commandsOf(problems ...admin.Finding) (commands []string) {
 	return commands
 }
 
-var bothAreDrained = unready(heartbeat.ReasonDrained, heartbeat.ReasonDrained, heartbeat.ReasonWitness)
+var bothAreDrained = unready(announce.ReasonDrained, announce.ReasonDrained, announce.ReasonWitness)
 
 func twoAreDead(f *Facts) {
 	alone(f)
@@ -52,7 +52,7 @@ func TestTheFirstCauseHasTheRemedyThatEndsTheOutage(t *testing.T) {
 			[]func(*Facts){bothAreDrained}, "No instance may become master", "a: interlok-ha resume",
 		},
 		"one candidate is broken, and one drained": {
-			[]func(*Facts){unready(heartbeat.ReasonHealth, heartbeat.ReasonDrained)},
+			[]func(*Facts){unready(announce.ReasonHealth, announce.ReasonDrained)},
 			"No instance may become master", "b: interlok-ha resume",
 		},
 		"two machines are dead": {

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/config"
-	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 func reportsCrashes(f *Facts) bool {
@@ -41,7 +41,7 @@ func TestSlowCrashLoop(t *testing.T) {
 			crash(f, tt.result)
 			watch(f, gap*time.Second)
 			want := tt.want && i+1 >= loopCrashes
-			if reportsCrashes(f) != want || f.Service().Has(heartbeat.ServiceCrashes) != want {
+			if reportsCrashes(f) != want || f.Service().Has(announce.ServiceCrashes) != want {
 				t.Errorf("%+v: after crash %d the problems are %v", tt, i+1, f.Problems())
 			}
 		}
@@ -54,7 +54,7 @@ func TestSlowCrashLoop(t *testing.T) {
 // A slave reports the master's crash loop. As the next master it reports it again from its first crash on.
 func TestCrashLoopMoves(t *testing.T) {
 	f := well()
-	f.Work, f.View.Peers[0].Service = &admin.Workload{State: "running"}, heartbeat.ServiceCrashes
+	f.Work, f.View.Peers[0].Service = &admin.Workload{State: "running"}, announce.ServiceCrashes
 	watch(f, 0)
 	asSlave := reportsCrashes(f)
 	asMaster(f)

@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/archive"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 	"github.com/interlok-ha/interlok-ha/internal/units"
@@ -42,18 +43,18 @@ var furtherExamples = []func(*Facts){
 		f.View.Twins = []string{"e"}
 	},
 	func(f *Facts) {
-		f.View.Peers[0].Service = heartbeat.ServiceOf(1, 1, 7) | heartbeat.ServiceCommand
+		f.View.Peers[0].Service = announce.ServiceOf(1, 1, 7) | announce.ServiceCommand
 		f.Cache.Following.Connected = false
 		f.Cache.Following.Through = "b"
 	},
 	func(f *Facts) {
 		f.Work = &admin.Workload{State: "standby"}
-		f.View.Peers[1].Service = heartbeat.ServiceOf(0, 0, 7)
+		f.View.Peers[1].Service = announce.ServiceOf(0, 0, 7)
 	},
 	func(f *Facts) {
 		alone(f)
 		tooFewVotes(f)
-		f.View.Why = heartbeat.ReasonWitness
+		f.View.Why = announce.ReasonWitness
 	},
 	func(f *Facts) {
 		with33(f)
@@ -119,7 +120,7 @@ func withWeakSettings(f *Facts) {
 func withFailures(f *Facts) {
 	f.View.Pause = election.PauseHealth
 	f.View.PauseLeft = time.Minute
-	f.View.Peers[0].Service |= heartbeat.ServiceCrashes | heartbeat.ServiceWorkflow | heartbeat.ServiceInFlight
+	f.View.Peers[0].Service |= announce.ServiceCrashes | announce.ServiceWorkflow | announce.ServiceInFlight
 
 	end := f.Now.Add(versionGraceTime)
 	f.Uptime = Uptime{since: f.Now, outageSince: f.Now, outages: repeatedOutages}
@@ -153,7 +154,7 @@ func fillIn(f *Facts) {
 		f.Unheard[i].Addr = peer
 	}
 
-	f.View.Why.Set(f.View.Unhealthy, heartbeat.ReasonHealth)
+	f.View.Why.Set(f.View.Unhealthy, announce.ReasonHealth)
 	f.Unfenced = "m"
 	f.Install = examples.Packaged
 	f.Members.Members = append(f.Members.Members, statedir.Member{Name: "b"})

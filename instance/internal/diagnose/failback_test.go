@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // withUnsyncedPreferred makes the instance a the master. A failback to the preferred instance b has been due for an
@@ -28,7 +28,7 @@ func TestFailbackThatWaitsForTheCacheIsReported(t *testing.T) {
 		"failback is off":              {func(f *Facts) { f.Settings.Failback = 0 }, false},
 		"the machine has just started": {func(f *Facts) { f.View.Peers[0].Known = time.Second }, false},
 		"the term has just begun":      {func(f *Facts) { f.RoleSince = f.Now }, false},
-		"the machine is drained":       {func(f *Facts) { f.View.Peers[0].Why = heartbeat.ReasonDrained }, false},
+		"the machine is drained":       {func(f *Facts) { f.View.Peers[0].Why = announce.ReasonDrained }, false},
 		"the machine is silent":        {func(f *Facts) { f.View.Peers[0].Age = lease }, false},
 	} {
 		f := well()

@@ -8,8 +8,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
@@ -77,7 +77,7 @@ func TestAdvisedIDMovesNoState(t *testing.T) {
 }
 
 func TestWitnessNamesTheWayOut(t *testing.T) {
-	const witness, section = heartbeat.ReasonWitness, `"Only the witness is left" in docs/recover.md`
+	const witness, section = announce.ReasonWitness, `"Only the witness is left" in docs/recover.md`
 	for name, tt := range map[string]struct {
 		change   func(*Facts)
 		otherKey bool

@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/vip"
 	examples "github.com/interlok-ha/interlok-ha/test/findings"
 )
@@ -58,7 +59,7 @@ func equip(f *Facts, words string) {
 	}
 }
 
-func serviceOf(words string) heartbeat.Service {
+func serviceOf(words string) announce.Service {
 	f := well()
 	equip(f, words)
 	return f.Service()
@@ -136,7 +137,7 @@ func TestFormerMasterThatGaveWay(t *testing.T) {
 	watch(f, 0)
 	former := f.View.Peers[0]
 	former.State = heartbeat.StateSlave
-	former.Service.Set(true, heartbeat.ServiceLacking)
+	former.Service.Set(true, announce.ServiceLacking)
 	asMaster(f)
 	f.View.Peers = append(f.View.Peers[:0], former)
 	if watch(f, 2*lease) {

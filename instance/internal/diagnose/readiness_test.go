@@ -6,6 +6,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // TestReasonsAsSent: an earlier release says by flags alone why it cannot take over.
@@ -21,7 +22,7 @@ func TestReasonsAsSent(t *testing.T) {
 		"late":     {Flags: candidate | heartbeat.FlagStalled},
 		"isolated": {Flags: candidate | heartbeat.FlagIsolated},
 		"fault":    {Flags: candidate, State: heartbeat.StateFault},
-		"disk":     {Flags: candidate | heartbeat.FlagUnhealthy, Reasons: heartbeat.ReasonDisk},
+		"disk":     {Flags: candidate | heartbeat.FlagUnhealthy, Reasons: announce.ReasonDisk},
 	} {
 		got := ""
 		if list := Explain(p.Why()); len(list) > 0 {
@@ -35,11 +36,11 @@ func TestReasonsAsSent(t *testing.T) {
 
 // TestUnready: what the parts of an instance say of themselves, as slave and as master.
 func TestUnready(t *testing.T) {
-	const fails, starting, disk = heartbeat.ReasonCommand, heartbeat.ReasonStarting, heartbeat.ReasonDisk
+	const fails, starting, disk = announce.ReasonCommand, announce.ReasonStarting, announce.ReasonDisk
 	work := func(state string) *admin.Workload { return &admin.Workload{State: state} }
 	for name, tt := range map[string]struct {
 		local         Local
-		slave, master heartbeat.Reasons
+		slave, master announce.Reasons
 	}{
 		"works":          {Local{Work: work("running")}, 0, 0},
 		"between starts": {Local{Work: work("waiting")}, 0, fails},
@@ -49,7 +50,7 @@ func TestUnready(t *testing.T) {
 		"a full disk":    {Local{DiskFault: "no space"}, disk, disk},
 		"no token file":  {Local{TokenLate: true}, disk, disk},
 		"fences":         {Local{Work: work("stopped"), Fencing: true}, 0, starting},
-		"no memory":      {Local{MemoryFull: true}, heartbeat.ReasonMemory, heartbeat.ReasonMemory},
+		"no memory":      {Local{MemoryFull: true}, announce.ReasonMemory, announce.ReasonMemory},
 	} {
 		slave := Facts{Local: tt.local, View: election.View{State: heartbeat.StateSlave}}
 		master := Facts{Local: tt.local, View: election.View{State: heartbeat.StateMaster}}
@@ -61,7 +62,7 @@ func TestUnready(t *testing.T) {
 }
 
 func TestUnknownReasonsAreSkipped(t *testing.T) {
-	if list := Explain(heartbeat.ReasonDisk | 3<<14); len(list) != 1 {
+	if list := Explain(announce.ReasonDisk | 3<<14); len(list) != 1 {
 		t.Errorf("the reasons are %v", list)
 	}
 }

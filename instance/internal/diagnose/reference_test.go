@@ -4,8 +4,8 @@ import (
 	_ "embed"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/test/manual"
 )
 
@@ -36,9 +36,9 @@ func TestReference(t *testing.T) {
 		"instance. A slave answers `/readyz` with 503 for every reason in this table.\n" +
 		manual.Header("reason", "meaning", "such a slave takes over", "a switchover to it", "such a master")
 	for i, r := range reasons {
-		why := heartbeat.Reasons(1) << i
+		why := announce.Reasons(1) << i
 		switchover := "fails"
-		if why.Has(heartbeat.Passing | heartbeat.ReasonLate) {
+		if why.Has(announce.Passing | announce.ReasonLate) {
 			switchover = "waits"
 		}
 		page += manual.Row(manual.Code(r.code), r.text, effectOnSlave(why), switchover, effectOnMaster(why))
@@ -61,25 +61,25 @@ func TestReference(t *testing.T) {
 	manual.Generated(t, "docs/reference/problems.md", page)
 }
 
-func effectOnSlave(why heartbeat.Reasons) string {
+func effectOnSlave(why announce.Reasons) string {
 	switch {
-	case why.Has(heartbeat.Barring):
+	case why.Has(announce.Barring):
 		return "never"
-	case why.Has(heartbeat.Hindering):
+	case why.Has(announce.Hindering):
 		return "as the last resort"
 	}
 	return "if no ready slave can"
 }
 
-func effectOnMaster(why heartbeat.Reasons) string {
+func effectOnMaster(why announce.Reasons) string {
 	switch {
-	case why.Has(heartbeat.ReasonDrained | heartbeat.ReasonPaused | heartbeat.ReasonHealth):
+	case why.Has(announce.ReasonDrained | announce.ReasonPaused | announce.ReasonHealth):
 		return "hands over, and `/master` is 503"
 	case why.Has(HandOverReasons):
 		return "hands over if another instance is ready"
 	case why.Has(NotWorking):
 		return "stays master, and `/master` is 503"
-	case why.Has(heartbeat.ReasonLate | heartbeat.ReasonMemory):
+	case why.Has(announce.ReasonLate | announce.ReasonMemory):
 		return "keeps working"
 	}
 	return ""

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -24,7 +24,7 @@ func (f *Facts) VotesMissing() string {
 	switch {
 	case !f.View.ForceHelps || f.mayMissMaster():
 		return text
-	case f.View.Why.Has(heartbeat.ReasonWitness):
+	case f.View.Why.Has(announce.ReasonWitness):
 		return text + "; " + f.witnessAdvice()
 	case f.Settings.ClusterID != "":
 		return f.Target.Sprintf("%s; if the missing voters surely run nowhere else, run this on %s: %s",
@@ -36,7 +36,7 @@ func (f *Facts) VotesMissing() string {
 
 // witnessAdvice says what to do about missing votes if this instance is a witness, which cannot be forced.
 func (f *Facts) witnessAdvice() string {
-	canWork := func(p election.PeerView) bool { return f.isLive(p) && !p.Why.Has(heartbeat.ReasonWitness) }
+	canWork := func(p election.PeerView) bool { return f.isLive(p) && !p.Why.Has(announce.ReasonWitness) }
 	if i := slices.IndexFunc(f.View.Peers, canWork); i >= 0 {
 		return f.Target.Sprintf("a witness cannot become master: %s on %s says what to do",
 			shell.Interlok("status"), f.View.Peers[i].Name)

@@ -3,8 +3,8 @@ package diagnose
 import (
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 func TestSlaveReportsStuckWork(t *testing.T) {
@@ -27,7 +27,7 @@ func TestStatementsOnTheMastersReport(t *testing.T) {
 			{Code: admin.ProblemSource, Text: "the broker is down"},
 		}
 	}
-	announced := peerService("m", heartbeat.ServiceInFlight)
+	announced := peerService("m", announce.ServiceInFlight)
 
 	checkStatements(t, []statement{
 		{"o-16 is in doubt", when{reported}, nil},

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
@@ -74,7 +74,7 @@ func (f *Facts) checkLagging(d *finding.Draft) {
 func (f *Facts) makeReady(d *finding.Draft) {
 	candidates := f.liveCandidates()
 	slices.SortStableFunc(candidates, func(p, q election.PeerView) int {
-		return cmp.Compare(q.Why&heartbeat.ReasonDrained, p.Why&heartbeat.ReasonDrained)
+		return cmp.Compare(q.Why&announce.ReasonDrained, p.Why&announce.ReasonDrained)
 	})
 
 	advised := 0
@@ -87,7 +87,7 @@ func (f *Facts) makeReady(d *finding.Draft) {
 
 		advised++
 		switch {
-		case p.Why.Has(heartbeat.ReasonDrained):
+		case p.Why.Has(announce.ReasonDrained):
 			d.Remedy("Once the work on %s is finished, end its drain, so that it may take over.", p.Name).
 				Run(p.Name, shell.Interlok("resume"))
 		case isOwn:

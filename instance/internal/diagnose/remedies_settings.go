@@ -3,7 +3,7 @@ package diagnose
 import (
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/archive"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
@@ -55,7 +55,7 @@ func (f *Facts) copyService(from, to string) finding.Part {
 // makeRoomForCopy has the remedies for a slave whose memory limit is too low for the master's cache.
 func (f *Facts) makeRoomForCopy(d *finding.Draft) {
 	d.Remedy("To double its memory, set %v on %s.", f.Install.CacheSize(2*f.Install.CacheBytes), f.here()).
-		If(f.View.Why.Has(heartbeat.ReasonWitness)).
+		If(f.View.Why.Has(announce.ReasonWitness)).
 		Remedy("Or let this witness keep no copy: set %v.", f.Install.Value("failover.cache.copy", false))
 	d.With(f.Install.Restart(f.here()))
 }

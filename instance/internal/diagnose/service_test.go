@@ -9,6 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 func isServiceDown(p admin.Finding) bool { return p.Code == admin.ProblemServiceDown }
@@ -23,7 +24,7 @@ func watch(f *Facts, d time.Duration) bool {
 	return slices.ContainsFunc(f.Problems(), isServiceDown)
 }
 
-func masterHas(why heartbeat.Reasons) func(*Facts) {
+func masterHas(why announce.Reasons) func(*Facts) {
 	return func(f *Facts) { f.View.Peers[0].Why = why }
 }
 
@@ -36,17 +37,17 @@ func TestServiceDown(t *testing.T) {
 		"a is taking over":                       func(f *Facts) { alone(f); f.View.State = heartbeat.StateOpening },
 		"m is taking over":                       func(f *Facts) { f.View.Peers[0].State = heartbeat.StateOpening },
 		"m is handing over":                      func(f *Facts) { f.View.Peers[0].State = heartbeat.StateDraining },
-		"m is master, but its health check":      masterHas(heartbeat.ReasonHealth),
-		"m is master, but its command":           masterHas(heartbeat.ReasonCommand),
-		"m is master, but its work is still":     masterHas(heartbeat.ReasonStarting),
-		"m is master, but a network interface":   masterHas(heartbeat.ReasonAddress),
+		"m is master, but its health check":      masterHas(announce.ReasonHealth),
+		"m is master, but its command":           masterHas(announce.ReasonCommand),
+		"m is master, but its work is still":     masterHas(announce.ReasonStarting),
+		"m is master, but a network interface":   masterHas(announce.ReasonAddress),
 		"a is master, but it does not start its": func(f *Facts) { asMaster(f); f.Fencing = true },
 		"a is master, but its command":           func(f *Facts) { asMaster(f); f.Work = &admin.Workload{} },
 		"no master is":                           with33,
 	} {
 		f := well()
 		f.ID = heartbeat.InstanceID{9}
-		f.View.Why = heartbeat.ReasonWitness
+		f.View.Why = announce.ReasonWitness
 		watch(f, time.Minute)
 		stopped := f.Now
 		change(f)
@@ -92,8 +93,8 @@ func TestCandidateWithoutWork(t *testing.T) {
 		"it has an address":     {withAddress, true},
 		"all only an address":   {func(f *Facts) { withAddress(f); f.View.Peers[0].Service = 0 }, false},
 		"an earlier release":    {func(f *Facts) { f.View.Peers[0].Service = 0 }, true},
-		"it is a witness":       {func(f *Facts) { f.View.Why = heartbeat.ReasonWitness }, false},
-		"the peer is a witness": {func(f *Facts) { f.View.Peers[0].Why = heartbeat.ReasonWitness }, false},
+		"it is a witness":       {func(f *Facts) { f.View.Why = announce.ReasonWitness }, false},
+		"the peer is a witness": {func(f *Facts) { f.View.Peers[0].Why = announce.ReasonWitness }, false},
 		"nobody has a command":  {func(f *Facts) { f.View.Peers[0].Flags, f.View.Peers[0].Service = 0, 0 }, false},
 	} {
 		for _, role := range []func(*Facts){func(*Facts) {}, asMaster} {
@@ -105,7 +106,7 @@ func TestCandidateWithoutWork(t *testing.T) {
 			if found != tt.want || down != (tt.want && f.isMaster()) {
 				t.Errorf("%s, as %v: the problem is %v, and the service is %+v", name, f.View.State, found, f.service())
 			}
-			if sent := f.Unready().Has(heartbeat.ReasonCommand); sent != tt.want {
+			if sent := f.Unready().Has(announce.ReasonCommand); sent != tt.want {
 				t.Errorf("%s, as %v: the peers receive the reasons %b", name, f.View.State, f.Unready())
 			}
 		}
@@ -145,7 +146,7 @@ func TestMasterWithoutCommand(t *testing.T) {
 func TestServiceWorks(t *testing.T) {
 	f := well()
 	f.View.Maintenance = time.Hour
-	masterHas(heartbeat.ReasonMemory | heartbeat.ReasonDisk | heartbeat.ReasonLate)(f)
+	masterHas(announce.ReasonMemory | announce.ReasonDisk | announce.ReasonLate)(f)
 	want := admin.Service{State: admin.ServiceWorks, Instance: "m", Since: admin.Time{Time: f.Now}, OrEarlier: true}
 	if watch(f, time.Minute) || *f.service() != want {
 		t.Errorf("the service is %+v with the problems %v", f.service(), f.Problems())
@@ -203,7 +204,7 @@ func TestCrashLoop(t *testing.T) {
 		f, down := well(), false
 		watch(f, time.Minute)
 		for range repeatedOutages {
-			masterHas(heartbeat.ReasonCommand)(f)
+			masterHas(announce.ReasonCommand)(f)
 			watch(f, time.Second)
 			masterHas(0)(f)
 			down = watch(f, runs)
@@ -220,7 +221,7 @@ func TestCrashLoopEndsOnAnotherMaster(t *testing.T) {
 	for range repeatedOutages {
 		masterHas(0)(f)
 		watch(f, time.Second)
-		masterHas(heartbeat.ReasonCommand)(f)
+		masterHas(announce.ReasonCommand)(f)
 		watch(f, lease)
 	}
 	f.View.Peers[0].State, f.View.Peers[1].State = heartbeat.StateSlave, heartbeat.StateMaster

@@ -12,6 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/ping33"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 	"github.com/interlok-ha/interlok-ha/internal/vipholder"
@@ -40,7 +41,7 @@ func TestStatementsOnVoters(t *testing.T) {
 		{"They will agree once the witness database", when{notAgreed, votesOf(2), witnessDown}, unless{votesOf(3)}},
 		{"list the names of the voters", when{notAgreed, votesOf(2)}, unless{withClusterID, witnessDown}},
 		{`database gives "a" no vote`, when{witnessDown}, unless{asListener}},
-		{"counts for nothing", when{quorumOf(0), peerWhy("b", heartbeat.ReasonWitness)}, unless{peerSilent("b")}},
+		{"counts for nothing", when{quorumOf(0), peerWhy("b", announce.ReasonWitness)}, unless{peerSilent("b")}},
 		{
 			"has failover.quorum=3",
 			when{func(f *Facts) { f.View.Peers[1].Quorum = 3 }},
@@ -58,7 +59,7 @@ func TestStatementsOnRedundancy(t *testing.T) {
 		{"One more failure", when{votesOf(3), func(f *Facts) { f.View.Needed = 3 }}, unless{notAgreed}},
 		{
 			"No vote can be stored",
-			when{withVoter("a"), ownWhy(heartbeat.ReasonDisk)},
+			when{withVoter("a"), ownWhy(announce.ReasonDisk)},
 			unless{
 				ownWhy(0),
 				withVoter("b"),
@@ -68,14 +69,14 @@ func TestStatementsOnRedundancy(t *testing.T) {
 		},
 		{
 			"no other master can be elected",
-			when{withVoter("b"), peerWhy("b", heartbeat.ReasonDisk), func(f *Facts) { f.View.Voters[0].Votes = 2 }},
+			when{withVoter("b"), peerWhy("b", announce.ReasonDisk), func(f *Facts) { f.View.Voters[0].Votes = 2 }},
 			unless{peerSilent("b")},
 		},
 		{"No slave could take over", when{asMaster, peerWhy("b", drained), peerMaster("c")}, unless{alone}},
 		{
 			"in the status of c",
-			when{asMaster, peerWhy("b", drained), peerWhy("c", heartbeat.ReasonHealth)},
-			unless{peerMaster("c"), peerSilent("c"), peerWhy("c", heartbeat.ReasonWitness)},
+			when{asMaster, peerWhy("b", drained), peerWhy("c", announce.ReasonHealth)},
+			unless{peerMaster("c"), peerSilent("c"), peerWhy("c", announce.ReasonWitness)},
 		},
 		{
 			"was forced",
@@ -94,7 +95,7 @@ func TestStatementsOnAMissingMaster(t *testing.T) {
 		},
 		{
 			"on i is finished",
-			when{unready(drained, slices.Repeat([]heartbeat.Reasons{drained}, 8)...), peerSilent("b")},
+			when{unready(drained, slices.Repeat([]announce.Reasons{drained}, 8)...), peerSilent("b")},
 			unless{peerAge("b", 0)},
 		},
 		{
@@ -211,14 +212,14 @@ func TestStatementsOnTheNetwork(t *testing.T) {
 		{"which failover.peers lacks", when{withSilentPeer, func(f *Facts) { f.Unlisted = []string{"i"} }}, nil},
 		{"without a signature", when{withWeakSettings}, unless{func(f *Facts) { f.Authenticated = true }}},
 		{"anyone on the machine", when{func(f *Facts) { f.Settings.Network.Interface = "lo" }}, nil},
-		{"stopped answering the slave", when{peerService("b", heartbeat.ServiceRivaled)}, unless{peerSilent("b")}},
+		{"stopped answering the slave", when{peerService("b", announce.ServiceRivaled)}, unless{peerSilent("b")}},
 		{"State:silent", when{peerAge("b", lease+1)}, unless{peerAge("b", lease)}},
 	})
 }
 
 func TestStatementsOnTwoClusters(t *testing.T) {
 	checkStatements(t, []statement{
-		{"g, h and others", when{unready(0, make([]heartbeat.Reasons, 8)...), withStranger, fillIn}, nil},
+		{"g, h and others", when{unready(0, make([]announce.Reasons, 8)...), withStranger, fillIn}, nil},
 		{
 			"This group consists of a, b,",
 			when{withStranger, func(f *Facts) { f.View.Peers[1].Addr = netip.MustParseAddrPort("192.0.2.2:2710") }},

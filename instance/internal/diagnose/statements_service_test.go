@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
@@ -24,7 +25,7 @@ func inMaintenance(f *Facts) { f.View.Maintenance = time.Hour }
 
 func pausedFor(cause string) func(*Facts) {
 	return func(f *Facts) {
-		f.View.Why = heartbeat.ReasonPaused
+		f.View.Why = announce.ReasonPaused
 		f.View.Pause = cause
 		f.View.PauseLeft = time.Minute
 	}
@@ -46,7 +47,7 @@ func TestStatementsOnTheWork(t *testing.T) {
 		{
 			"may still reach what",
 			when{asMaster, declaring(admin.DeclaredStarting, outageProperty), lasting(time.Hour)},
-			unless{together(withWorkingMaster, peerWhy("m", heartbeat.ReasonHealth))},
+			unless{together(withWorkingMaster, peerWhy("m", announce.ReasonHealth))},
 		},
 		{"its role: a pause.", when{func(f *Facts) { f.WorstGap.Event = "a pause" }}, nil},
 		{
@@ -62,8 +63,8 @@ func TestStatementsOnTheWork(t *testing.T) {
 		},
 		{"Starting:true", when{asMaster, healthPending}, unless{asSlave}},
 		{"does not work yet", when{asMaster, healthPending}, unless{asSlave}},
-		{"keeps crashing", when{peerService("m", heartbeat.ServiceCrashes)}, unless{peerSilent("m")}},
-		{"reports that runs", when{peerService("m", heartbeat.ServiceWorkflow)}, unless{peerSilent("m")}},
+		{"keeps crashing", when{peerService("m", announce.ServiceCrashes)}, unless{peerSilent("m")}},
+		{"reports that runs", when{peerService("m", announce.ServiceWorkflow)}, unless{peerSilent("m")}},
 		{
 			"would outlive",
 			when{asMaster, lasting(time.Hour), func(f *Facts) { f.EmptyCgroup = "/x" }},
@@ -121,7 +122,7 @@ func TestStatementsOnEditedFiles(t *testing.T) {
 // crashingOnM lets the service stop on the master m and start again, often enough to raise an alarm.
 func crashingOnM(f *Facts) {
 	for range repeatedOutages {
-		together(peerWhy("m", heartbeat.ReasonCommand), lasting(lease), peerWhy("m", 0), lasting(0))(f)
+		together(peerWhy("m", announce.ReasonCommand), lasting(lease), peerWhy("m", 0), lasting(0))(f)
 	}
 }
 
@@ -132,7 +133,7 @@ func TestCrashesAreNotBlamedOnTheMasterToWhichTheServiceReturns(t *testing.T) {
 		t.Errorf("while the service crashes on m, the findings are %v, want one", got)
 	}
 
-	together(peerWhy("m", heartbeat.ReasonCommand), lasting(0), asMaster)(f)
+	together(peerWhy("m", announce.ReasonCommand), lasting(0), asMaster)(f)
 	if got := f.serviceDown(nil); len(got) != 0 {
 		t.Errorf("after the return of the service, the findings are %v, want none", got)
 	}
@@ -142,7 +143,7 @@ func TestStatementsOnAnOutage(t *testing.T) {
 	checkStatements(t, []statement{
 		{
 			"Find the error in the log of m",
-			when{peerWhy("m", heartbeat.ReasonHealth), lasting(time.Hour)},
+			when{peerWhy("m", announce.ReasonHealth), lasting(time.Hour)},
 			unless{withCopyingSuccessor},
 		},
 		{
@@ -155,7 +156,7 @@ func TestStatementsOnAnOutage(t *testing.T) {
 		{"When the maintenance is finished", when{alone, inMaintenance, lasting(time.Hour)}, nil},
 		{"State:works", nil, unless{byPositions, peerSilent("m"), together(alone, followingM)}},
 		{"State:works", when{equipped("serve"), peerService("m", serviceOf("function"))}, unless{peerService("m", 0)}},
-		{"m is master, but", when{peerWhy("m", heartbeat.ReasonHealth)}, unless{peerSilent("m")}},
+		{"m is master, but", when{peerWhy("m", announce.ReasonHealth)}, unless{peerSilent("m")}},
 		{
 			"no new sign of life",
 			when{alone, lasting(lease), followingM},
@@ -247,8 +248,8 @@ func TestStatementsOnDifferentServices(t *testing.T) {
 		{
 			"Barred:it lacks",
 			when{
-				peerService("b", heartbeat.ServiceLacking),
-				peerWhy("b", heartbeat.ReasonCommand|heartbeat.ReasonPaused),
+				peerService("b", announce.ServiceLacking),
+				peerWhy("b", announce.ReasonCommand|announce.ReasonPaused),
 			},
 			unless{peerWhy("b", 0)},
 		},
@@ -264,19 +265,19 @@ func TestOnlyALiveAndReadyPeerCanProvideTheService(t *testing.T) {
 }
 
 func TestEachDetailExplainsOnlyItsOwnReason(t *testing.T) {
-	const starting, command = heartbeat.ReasonStarting, heartbeat.ReasonCommand
+	const starting, command = announce.ReasonStarting, announce.ReasonCommand
 	for _, c := range []struct {
-		why    heartbeat.Reasons
+		why    announce.Reasons
 		detail func(*Facts)
 		ending string
 	}{
-		{heartbeat.ReasonPaused, pausedFor("x"), "ends the pause)"},
-		{heartbeat.ReasonFault, together(), "its own status says why"},
-		{heartbeat.ReasonFault, func(f *Facts) { f.View.Fault = "no socket" }, "no socket"},
-		{heartbeat.ReasonAddress, together(), "cannot take the address"},
-		{heartbeat.ReasonAddress, func(f *Facts) { f.UnfitCard = "no cable" }, "no cable"},
-		{heartbeat.ReasonDisk, together(), "cannot be written"},
-		{heartbeat.ReasonDisk, func(f *Facts) { f.DiskFault = "no space" }, "no space"},
+		{announce.ReasonPaused, pausedFor("x"), "ends the pause)"},
+		{announce.ReasonFault, together(), "its own status says why"},
+		{announce.ReasonFault, func(f *Facts) { f.View.Fault = "no socket" }, "no socket"},
+		{announce.ReasonAddress, together(), "cannot take the address"},
+		{announce.ReasonAddress, func(f *Facts) { f.UnfitCard = "no cable" }, "no cable"},
+		{announce.ReasonDisk, together(), "cannot be written"},
+		{announce.ReasonDisk, func(f *Facts) { f.DiskFault = "no space" }, "no space"},
 		{command, func(f *Facts) { f.Work = &admin.Workload{State: "stopping"} }, "takes nothing new"},
 		{command, func(f *Facts) { f.StartFailure = "no licence" }, "no licence"},
 		{starting, func(f *Facts) { f.Fencing = true }, "the fence command has succeeded"},
@@ -370,13 +371,13 @@ func TestUndescribedSlaveCountsWhileItHasACommand(t *testing.T) {
 func TestUnitsAreNotTakenForAGoFunction(t *testing.T) {
 	f := factsWith(withUnit)
 	f.Work = &admin.Workload{}
-	if got := f.Service(); got.Has(heartbeat.ServiceFunction) {
+	if got := f.Service(); got.Has(announce.ServiceFunction) {
 		t.Errorf("service = %v, want one without a function", got)
 	}
 }
 
 func TestOutageCountsFromTheFirstFailedCheck(t *testing.T) {
-	f := factsWith(asMaster, lasting(time.Minute), ownWhy(heartbeat.ReasonHealth))
+	f := factsWith(asMaster, lasting(time.Minute), ownWhy(announce.ReasonHealth))
 	f.HealthFailsSince = f.Now.Add(-time.Second)
 	if got := f.NextUptime().downtime.total; got != time.Second {
 		t.Errorf("downtime = %v, want 1s", got)
@@ -384,7 +385,7 @@ func TestOutageCountsFromTheFirstFailedCheck(t *testing.T) {
 }
 
 func TestOutageSoonAfterTheStartBeginsWhenTheServiceLastWorked(t *testing.T) {
-	f := factsWith(lasting(time.Second), lasting(time.Second), peerWhy("m", heartbeat.ReasonHealth))
+	f := factsWith(lasting(time.Second), lasting(time.Second), peerWhy("m", announce.ReasonHealth))
 	if got := f.NextUptime().outageSince.Sub(f.Started); got != time.Second {
 		t.Errorf("the outage begins %v after the start, want 1s", got)
 	}

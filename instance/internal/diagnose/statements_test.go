@@ -11,6 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // The tests in statements_*_test.go show that each condition of a statement counts. This file has their helpers.
@@ -106,11 +107,11 @@ func peerState(name string, state heartbeat.State) func(*Facts) {
 	return ofPeer(name, func(p *election.PeerView) { p.State = state })
 }
 
-func peerWhy(name string, why heartbeat.Reasons) func(*Facts) {
+func peerWhy(name string, why announce.Reasons) func(*Facts) {
 	return ofPeer(name, func(p *election.PeerView) { p.Why = why })
 }
 
-func peerService(name string, service heartbeat.Service) func(*Facts) {
+func peerService(name string, service announce.Service) func(*Facts) {
 	return ofPeer(name, func(p *election.PeerView) { p.Service = service })
 }
 
@@ -125,14 +126,14 @@ func peerRemoved(name string) func(*Facts) {
 func peerSilent(name string) func(*Facts) { return peerAge(name, lease) }
 func peerMaster(name string) func(*Facts) { return peerState(name, heartbeat.StateMaster) }
 
-func ownWhy(why heartbeat.Reasons) func(*Facts) { return func(f *Facts) { f.View.Why = why } }
-func quorumOf(n int) func(*Facts)               { return func(f *Facts) { f.Settings.Election.Quorum = n } }
-func votesOf(n int) func(*Facts)                { return func(f *Facts) { f.View.Votes = n } }
-func equipped(words string) func(*Facts)        { return func(f *Facts) { equip(f, words) } }
+func ownWhy(why announce.Reasons) func(*Facts) { return func(f *Facts) { f.View.Why = why } }
+func quorumOf(n int) func(*Facts)              { return func(f *Facts) { f.Settings.Election.Quorum = n } }
+func votesOf(n int) func(*Facts)               { return func(f *Facts) { f.View.Votes = n } }
+func equipped(words string) func(*Facts)       { return func(f *Facts) { equip(f, words) } }
 
 func asSlave(f *Facts)         { f.View.State = heartbeat.StateSlave }
 func asListener(f *Facts)      { f.View.State = heartbeat.StateListening }
-func asWitness(f *Facts)       { f.View.Why = heartbeat.ReasonWitness }
+func asWitness(f *Facts)       { f.View.Why = announce.ReasonWitness }
 func followingM(f *Facts)      { f.View.Follow.Instance = idM }
 func notAgreed(f *Facts)       { f.View.Agreed = false }
 func withClusterID(f *Facts)   { f.Settings.ClusterID = "0a" }

@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/vip"
 )
 
@@ -109,7 +110,7 @@ func TestCandidateAndWitnessNameTheService(t *testing.T) {
 
 	reported, _ := candidate.Settings.Compared()
 	witness := well()
-	witness.View.Why = heartbeat.ReasonWitness
+	witness.View.Why = announce.ReasonWitness
 	witness.Reports = map[heartbeat.InstanceID]peerinfo.Report{idM: {Settings: reported}}
 
 	for name, f := range map[string]*Facts{"candidate": candidate, "witness": witness} {

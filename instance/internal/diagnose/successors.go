@@ -6,8 +6,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
@@ -81,7 +81,7 @@ func (f *Facts) speedUp(name string) func(*finding.Draft) {
 
 // adviseHealth shows the last result of a slave's failing health check. The master decides whether that is a problem.
 func adviseHealth(f *Facts, l *findings) {
-	fails := !f.isMaster() && f.View.Why.Has(heartbeat.ReasonHealth) && f.HealthResult != ""
+	fails := !f.isMaster() && f.View.Why.Has(announce.ReasonHealth) && f.HealthResult != ""
 	l.report(fails, adviceHealthFails, "",
 		"%q cannot take over, because its health check fails: %s.", f.here(), f.HealthResult).
 		Remedy("Fix that cause on %s, or correct %v.", f.here(), f.Install.Setting("failover.health.command")).

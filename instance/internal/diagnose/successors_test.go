@@ -8,6 +8,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // withSlowSlaves makes a the master of the candidate b and the witness c, which are both slow.
@@ -20,7 +21,7 @@ func withSlowSlaves(f *Facts) {
 const checkResult = `command "check-db": exit status 2: "connection refused"`
 
 func withFailingCheck(f *Facts) {
-	f.View.Why = heartbeat.ReasonHealth
+	f.View.Why = announce.ReasonHealth
 	f.HealthResult = checkResult
 }
 

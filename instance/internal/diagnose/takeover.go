@@ -6,6 +6,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
@@ -60,7 +61,7 @@ func (f *Facts) copyProgress(successor election.PeerView) string {
 	switch c := f.Copy; {
 	case successor.ID == f.ID && c.Copying && c.Entries > 0:
 		return fmt.Sprintf("It has received %d of about %d entries.", c.Taken, c.Entries)
-	case successor.Why.Has(heartbeat.ReasonCopying):
+	case successor.Why.Has(announce.ReasonCopying):
 		return "It needs all entries, and its own status counts them."
 	case successor.Log.N < newest.Log.N:
 		return fmt.Sprintf("It still lacks %d of the writes that %s has.", newest.Log.N-successor.Log.N, newest.Name)

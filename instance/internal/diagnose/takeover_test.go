@@ -7,6 +7,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	examples "github.com/interlok-ha/interlok-ha/test/findings"
 )
 
@@ -21,7 +22,7 @@ func TestOnlyAlarmAboutACopyingSuccessorHasItsProgress(t *testing.T) {
 	for want, change := range map[string]func(*Facts){
 		"lacks 35 of the writes that b has": func(*Facts) {},
 		"waits for the latest writes":       func(f *Facts) { f.View.Peers[1].Age = lease },
-		"needs all entries":                 func(f *Facts) { f.View.Peers[0].Why = heartbeat.ReasonCopying },
+		"needs all entries":                 func(f *Facts) { f.View.Peers[0].Why = announce.ReasonCopying },
 		"received 20 of about 80 entries": func(f *Facts) {
 			alone(f)
 			f.View.State = heartbeat.StateOpening

@@ -11,6 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 const testLease = 5 * time.Second
@@ -132,7 +133,7 @@ func TestUnreadyTimeGoesOnFromTheIdleTimeOfAnEarlierRelease(t *testing.T) {
 		observeFor(h, 30, true)
 		h.recordService(master, testLease)
 
-		master.Why = heartbeat.ReasonHealth
+		master.Why = announce.ReasonHealth
 		h.recordService(master, testLease)
 
 		h.Close()

@@ -9,6 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // TestWhoIsFenced follows a master, and checks after which events it still has to be fenced.
@@ -151,7 +152,7 @@ func TestWhenTheServiceHasWorked(t *testing.T) {
 	}{
 		"it works": {election.PeerView{State: heartbeat.StateMaster}, true},
 		"it waits": {election.PeerView{State: heartbeat.StateMaster,
-			Why: heartbeat.ReasonStarting}, false},
+			Why: announce.ReasonStarting}, false},
 		"it froze after its first heartbeat": {election.PeerView{State: heartbeat.StateMaster, Age: lease}, false},
 		"only other instances receive it":    {election.PeerView{State: heartbeat.StateSlave, Age: time.Hour}, false},
 		"it stopped waiting, to hand over":   {election.PeerView{State: heartbeat.StateDraining}, false},

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
@@ -128,7 +128,7 @@ func (r *Roster) declareGone(v election.View, gone []Member, kind Removal) error
 	return nil
 }
 
-func includes(list []Member, id heartbeat.Machine) bool {
+func includes(list []Member, id announce.Machine) bool {
 	return slices.ContainsFunc(list, func(m Member) bool { return m.ID == id })
 }
 
@@ -178,7 +178,7 @@ func countRemaining(v election.View, name string, gone []Member) (votes, candida
 	self := election.PeerView{Member: v.Member, Confirmed: true, Why: v.Why}
 	for _, p := range append([]election.PeerView{self}, v.Peers...) {
 		stays := !p.Removed && !includes(gone, p.Member)
-		if stays && p.Confirmed && !p.Why.Has(heartbeat.Barring&^heartbeat.ReasonLate) {
+		if stays && p.Confirmed && !p.Why.Has(announce.Barring&^announce.ReasonLate) {
 			candidates++
 		}
 	}

@@ -8,10 +8,11 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
-func idOf(name rune) heartbeat.Machine { return heartbeat.Machine{Node: [4]byte{byte(name)}, Mark: 1} }
+func idOf(name rune) announce.Machine { return announce.Machine{Node: [4]byte{byte(name)}, Mark: 1} }
 
 // viewWith returns the view of the master a with the given live peers. s is a spare, and v and w are witnesses.
 func viewWith(peers string) election.View {
@@ -19,7 +20,7 @@ func viewWith(peers string) election.View {
 	v.Voters = []election.VoterView{{Member: v.Member, Votes: 1, Heard: true}}
 	for _, name := range peers {
 		p := election.PeerView{Member: idOf(name), Confirmed: true}
-		p.Why.Set(name >= 'v', heartbeat.ReasonWitness)
+		p.Why.Set(name >= 'v', announce.ReasonWitness)
 		if v.Peers = append(v.Peers, p); name == 's' {
 			v.Spares = []string{"s"}
 			continue

@@ -7,6 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 	"github.com/interlok-ha/interlok-ha/listen"
 )
@@ -56,7 +57,7 @@ func (c listedConn) IsMember(p *heartbeat.Packet) bool {
 	}
 	// The name alone does not identify a member, because a neighbouring cluster that was made from the same manifest
 	// has the same names. So the mark, a random number of each state directory, is compared too.
-	sender := heartbeat.Machine{Node: [4]byte(p.Node[:4]), Mark: p.Mark}
+	sender := announce.Machine{Node: [4]byte(p.Node[:4]), Mark: p.Mark}
 	return slices.ContainsFunc(c.members().Members, func(m statedir.Member) bool { return m.ID == sender })
 }
 

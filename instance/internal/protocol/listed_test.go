@@ -10,6 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 	"github.com/interlok-ha/interlok-ha/listen"
 )
@@ -34,7 +35,7 @@ func (c playedConn) Run(_ context.Context, receive func([]byte, netip.AddrPort, 
 		b, err := codec.Seal(nil, &heartbeat.Packet{
 			Kind: heartbeat.KindHeartbeat, State: heartbeat.StateSlave, Delay: time.Second, Retries: 5,
 			Instance: heartbeat.InstanceID{2}, Seq: uint64(i + 1), Name: "b", Node: heartbeat.NewNodeID("orders", "b"),
-			Traits: heartbeat.TraitVoters, Mark: d.mark,
+			Traits: announce.TraitVoters, Mark: d.mark,
 		})
 		if err != nil {
 			return err
@@ -52,7 +53,7 @@ func TestListedClusterIgnoresNeighbours(t *testing.T) {
 	)
 	node := heartbeat.NewNodeID("orders", "b")
 	members := statedir.List{Members: []statedir.Member{{
-		ID:   heartbeat.Machine{Node: [4]byte(node[:4]), Mark: member},
+		ID:   announce.Machine{Node: [4]byte(node[:4]), Mark: member},
 		Addr: netip.MustParseAddrPort(stored + ":2710"),
 	}}}
 	for name, tt := range map[string]struct {

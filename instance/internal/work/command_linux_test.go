@@ -11,7 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/failover"
-	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/workload"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -83,7 +83,7 @@ func TestTokenFileIsTriedAgain(t *testing.T) {
 func TestTokenFileOfSlave(t *testing.T) {
 	w := testCommand(t, "true")
 	w.tokenLate.Store(true)
-	w.Maintain(heartbeat.ReasonDrained)
+	w.Maintain(announce.ReasonDrained)
 	<-w.Post(func() {})
 	<-w.disk.Post(func() {})
 	if w.TokenLate() {

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/config"
-	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/workload"
@@ -17,7 +17,7 @@ import (
 
 // Maintain does the periodic upkeep of COMMAND. While this instance is eligible to become master, Maintain also keeps a
 // helper process ready to start COMMAND.
-func (w *Command) Maintain(why heartbeat.Reasons) {
+func (w *Command) Maintain(why announce.Reasons) {
 	w.Post(func() {
 		// While COMMAND is not meant to run here, end any processes in its cgroup and any of its units that run all the
 		// same.
@@ -30,7 +30,7 @@ func (w *Command) Maintain(why heartbeat.Reasons) {
 			w.units.maintain()
 		}
 
-		w.cannotBeMaster = why.Has(heartbeat.ReasonWitness | heartbeat.ReasonMirror | heartbeat.ReasonDrained)
+		w.cannotBeMaster = why.Has(announce.ReasonWitness | announce.ReasonMirror | announce.ReasonDrained)
 		if w.cannotBeMaster {
 			w.stopStandbyKeeper()
 		} else {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // running is testCommand with its goroutine. Seen waits until what the inbox holds
@@ -53,12 +53,12 @@ func TestReady(t *testing.T) {
 	if seen() != nil {
 		t.Error("one waits before it is known whether this instance may become master")
 	}
-	w.Maintain(heartbeat.ReasonHealth) // that may pass
+	w.Maintain(announce.ReasonHealth) // that may pass
 	first := seen()
 	if first == nil {
 		t.Fatal("none waits")
 	}
-	w.Maintain(heartbeat.ReasonDrained)
+	w.Maintain(announce.ReasonDrained)
 	w.forgotten(t, first)
 	if seen() != nil || first.Pid() != 0 {
 		t.Error("one waits on a drained instance, or COMMAND ran")
@@ -271,7 +271,7 @@ func TestWarmStandbyAfterDrain(t *testing.T) {
 	w.Maintain(0)
 	r := seen()
 	<-r.Started()
-	w.Maintain(heartbeat.ReasonDrained)
+	w.Maintain(announce.ReasonDrained)
 	w.Maintain(0)
 	w.Open(5)
 	seen()

@@ -10,7 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/failover"
-	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
@@ -46,7 +46,7 @@ func TestTokenOfARunningCluster(t *testing.T) {
 	var list statedir.List
 	for i := range byte(4) {
 		at := netip.AddrPortFrom(netip.AddrFrom4([4]byte{203, 0, 113, i + 1}), 2710)
-		list.Members = append(list.Members, statedir.Member{ID: heartbeat.Machine{Node: [4]byte{i}}, Addr: at})
+		list.Members = append(list.Members, statedir.Member{ID: announce.Machine{Node: [4]byte{i}}, Addr: at})
 	}
 	forGood := statedir.Removal{Final: true}
 	must(list.Remove(list.Members[2:3], forGood, time.Now()).Write(state.Dir))

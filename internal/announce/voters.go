@@ -1,4 +1,4 @@
-package heartbeat
+package announce
 
 import (
 	"cmp"
@@ -193,28 +193,29 @@ func (v Voters) overlaps(w Voters) bool {
 	return votes < int(v.Quorum)+int(w.Quorum)
 }
 
-// fields encodes or decodes the list, and sets w.err if the list is not valid.
-func (v *Voters) fields(w *wire) {
-	count := uint8(0)
-	for _, s := range v.Seats {
-		count += min(s.Votes, 1)
-	}
+// Machine identifies a voter by the first bytes of its NodeID and by its mark, as a [Seat] does.
+type Machine struct {
+	Node [4]byte
+	Mark uint16 // the random number of the voter's state directory
+}
 
-	number(w, &v.Epoch)
-	number(w, &v.N)
-	number(w, &v.Quorum, &count)
-	seats := v.Seats[:min(count, MaxSeats)]
-	for i := range seats {
-		w.bytes(seats[i].Node[:])
-		number(w, &seats[i].Mark)
-		number(w, &seats[i].Votes)
-	}
+// Machine returns the id and the mark of the voter in this entry of the list of voters.
+func (s Seat) Machine() Machine { return Machine{Node: s.Node, Mark: s.Mark} }
 
-	hasNoVotes := func(s Seat) bool { return s.Votes == 0 }
-	badSeats := count > MaxSeats || slices.ContainsFunc(seats, hasNoVotes)
-	tooManyVotes := count > 0 && v.Total() >= 2*int(v.Quorum)
-	invalid := badSeats || tooManyVotes || v.Epoch > MaxEpoch
-	if w.err == nil && invalid {
-		w.err = ErrField
-	}
+// IsZero reports whether m names no voter.
+func (m Machine) IsZero() bool { return m == Machine{} }
+
+// Seniority says since when the sender has been a voter, see PROTOCOL.md §6.4. It is zero in the packets of an
+// instance without a quorum, and of the witness database. Its section has these fields:
+//
+//	| served 1 | epoch 8 | n 4 |
+type Seniority struct {
+	// Sent is true if the packet has the section. Such a sender answers a master with its vote even while it is not
+	// among the voters, so that the vote is there as soon as the master adds it.
+	Sent bool
+	// Served is true if the sender has ever been a voter.
+	Served bool
+	// Since is the version of the list of voters in which the sender became a voter. Those with earlier versions are
+	// preferred when the voters are chosen. It is zero if the sender has no such priority.
+	Since Version
 }

@@ -1,4 +1,4 @@
-package heartbeat
+package announce
 
 import "math/bits"
 
@@ -61,24 +61,3 @@ func (r Reasons) First() Reasons { return r & -r }
 
 // Number returns the index of the bit that is set in r. Exactly one bit must be set.
 func (r Reasons) Number() int { return bits.TrailingZeros16(uint16(r)) }
-
-// Why returns the reasons that keep the packet's sender from working as master right now. The field Reasons lacks
-// those that follow from the flags and the state, so Why adds them.
-func (p *Packet) Why() Reasons {
-	r := p.Reasons
-	candidate := p.Flags.Has(FlagCandidate)
-
-	// An instance that is no candidate, and has no vote although the cluster uses a quorum, only mirrors the cache.
-	r.Set(!candidate && !p.Flags.Has(FlagVoter) && p.Quorum > 0, ReasonMirror)
-	r.Set(!candidate, ReasonWitness)
-	r.Set(p.Flags.Has(FlagDrained), ReasonDrained)
-	r.Set(p.Flags.Has(FlagPaused), ReasonPaused)
-
-	// The flag means a failing health check only if no other reason explains it.
-	r.Set(p.Flags.Has(FlagUnhealthy) && r == 0, ReasonHealth)
-	r.Set(p.State == StateFault, ReasonFault)
-	r.Set(p.Flags.Has(FlagIsolated), ReasonIsolated)
-	r.Set(p.Flags.Has(FlagStalled), ReasonLate)
-	r.Set(p.Flags.Has(FlagCopying), ReasonCopying)
-	return r
-}

@@ -1,30 +1,10 @@
-package heartbeat
+package announce
 
 import (
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 )
-
-// A packet carries the voters. The longest list fits beside as many peers as an instance names then.
-func TestVotersOnTheWire(t *testing.T) {
-	c := codec(t, "default", 0, Key{1})
-	p := fullPacket()
-	p.Name, p.Heard = strings.Repeat("x", MaxName), make([]Heard, 32)
-	p.Traits, p.Mark, p.Wish, p.Voters = TraitTold|TraitVoters|TraitReasons|TraitCause, 7, 2, Voters{Epoch: MaxEpoch, N: 7, Quorum: 8}
-	for i := range byte(MaxSeats) {
-		p.Voters.Add(Seat{Node: [4]byte{i, 1}, Mark: 9, Votes: 1})
-	}
-	b, err := c.Seal(nil, p)
-	if err != nil || len(b) > MaxSize {
-		t.Fatalf("%d bytes, %v", len(b), err)
-	}
-	var got Packet
-	if err := c.Open(b, &got); err != nil || got.Voters != p.Voters || got.Mark != 7 || got.Wish != 2 || p.Voters.Total() != MaxSeats {
-		t.Errorf("%+v, %v, want %+v", got.Voters, err, p.Voters)
-	}
-}
 
 // From any list to any other one there is a way, and on it no two majorities miss each other.
 func TestVotersStep(t *testing.T) {
