@@ -61,13 +61,13 @@ func (s *Settings) isInScope(sc scope) bool {
 }
 
 // uses reports whether the key k has an effect with this protocol, and with the values of the other keys.
-func (s *Settings) uses(k Key, keys []Key) bool {
+func (s *Settings) uses(k keySpec, keys []keySpec) bool {
 	if k.Design != "" && k.Design != s.Design {
 		return false
 	}
 
 	name, want, needsValue := strings.Cut(k.needs, "=")
-	i := slices.IndexFunc(keys, func(other Key) bool { return other.Name == name })
+	i := slices.IndexFunc(keys, func(other keySpec) bool { return other.Name == name })
 	if i < 0 {
 		return true
 	}

@@ -8,7 +8,7 @@ import (
 // loadedValues records what [Load] has read, so that later edits of the file can be found.
 type loadedValues struct {
 	src    Source
-	values map[string]string // by Key.Name
+	values map[string]string // by keySpec.Name
 }
 
 // snapshot returns the values that the loader has read. It returns nil if there is no file, or if the file cannot be
@@ -25,7 +25,7 @@ func (l *loader) snapshot() *loadedValues {
 	return s
 }
 
-func (l *loader) valueOf(k Key) string {
+func (l *loader) valueOf(k keySpec) string {
 	return cmp.Or(l.given[k.Name].value, k.Default)
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/escape"
+	"github.com/interlok-ha/interlok-ha/internal/setting"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 	"github.com/interlok-ha/interlok-ha/test/effort"
 )
@@ -48,7 +49,7 @@ func TestSeedExample(t *testing.T) {
 	if !reflect.DeepEqual(c.Caches, want) || c.MaxEntries != 10 || !c.Eternal || c.Asynchronous {
 		t.Errorf("got %+v of %+v", c.Caches, c)
 	}
-	shown := map[string]Shown{
+	shown := map[string]setting.Shown{
 		cacheConfig:              {Value: "ehcache.xml", Origin: "default"},
 		"failover.cache.group":   {Value: "230.0.0.1", Origin: "ehcache.xml:8"},
 		cachePort:                {Value: "4446", Origin: "ehcache.xml:9"},

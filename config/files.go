@@ -30,20 +30,11 @@ func Keygen(random io.Reader) (string, error) {
 	return base64.StdEncoding.EncodeToString(b[:]), nil
 }
 
-// ReadKeyFile returns the shared keys in a file. They are separated by semicolons, commas, spaces or line
-// ends, and a # begins a comment. The first key signs packets, and packets signed with any of the keys are
-// accepted. ReadKeyFile refuses a file that others can read, or that belongs to another user.
-func ReadKeyFile(name string) ([]Secret, error) {
-	list, bad := readKeyFile(name, os.Geteuid())
-	if bad != nil {
-		return nil, fmt.Errorf("read keys: %s; %s", bad.Wrong, bad.Instead)
-	}
-	return list, nil
-}
-
 // keyComment matches a comment in a key file. Keys contain no #.
 var keyComment = regexp.MustCompile(`#.*`)
 
+// readKeyFile returns the shared keys in a file. They are separated by semicolons, commas, spaces or line ends, and a #
+// begins a comment. It refuses a file that others can read, or that belongs to another user.
 func readKeyFile(name string, user int) ([]Secret, *Fault) {
 	text, bad := readSecret(name, user, "name a file made with `interlok-ha keygen`")
 	if bad != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -24,9 +25,9 @@ func TestKeygen(t *testing.T) {
 	}
 	name := filepath.Join(t.TempDir(), "key")
 	write(t, name, got+"\n", 0o600)
-	list, err := ReadKeyFile(name)
-	if err != nil || len(list) != 1 || !bytes.Equal(list[0][:], random) {
-		t.Errorf("read back %d keys, %v", len(list), err)
+	list, bad := readKeyFile(name, os.Geteuid())
+	if bad != nil || len(list) != 1 || !bytes.Equal(list[0][:], random) {
+		t.Errorf("read back %d keys, %v", len(list), bad)
 	}
 	if _, err := Keygen(bytes.NewReader(random[:31])); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("got %v", err)
@@ -54,7 +55,7 @@ func TestReadKeyFile(t *testing.T) {
 	} {
 		name := filepath.Join(dir, fmt.Sprint(i))
 		write(t, name, tt.text, 0o400)
-		list, err := ReadKeyFile(name)
+		list, err := readKeyFile(name, os.Geteuid())
 		var got []string
 		for _, k := range list {
 			got = append(got, fmt.Sprint(k[0])) // the two keys differ in the first byte

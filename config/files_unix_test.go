@@ -144,7 +144,7 @@ func TestOpenSettingsInContainer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	fault := secretInOpenFile(&Key{Name: keySetting}, testKey, "b.properties", open)
+	fault := secretInOpenFile(&keySpec{Name: keySetting}, testKey, "b.properties", open)
 	if fault == nil || !strings.Contains(fault.Instead, "defaultMode: 0440") {
 		t.Errorf("the fault is %v, want the mode of a Secret in it", fault)
 	}

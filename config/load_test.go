@@ -11,7 +11,9 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/interlok-ha/interlok-ha/internal/setting"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/userdir"
 	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
@@ -87,7 +89,7 @@ func TestOrderAndOrigin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[string]Shown{
+	want := map[string]setting.Shown{
 		"failover.delay":              {Value: "2000", Origin: "etc/bootstrap.properties:1"},
 		"failover.retries":            {Value: "7", Origin: "--set"},
 		"failover.slave.position":     {Value: "3", Origin: "environment INTERLOK_HA_FAILOVER_SLAVE_POSITION"},
@@ -311,7 +313,7 @@ func TestDefaultsThatDepend(t *testing.T) {
 		{"named", Source{Hostname: "h", Root: true, Sets: []string{"failover.cluster=c", "failover.name=n"}}, "/var/lib/interlok-ha/c/n", ""},
 		{"no home", Source{Hostname: "h"}, "", "default: failover.state.dir: there is no home directory to keep it in; set HOME, or write failover.state.dir=FOLDER"},
 		{"no home in the environment", Source{Hostname: "h", Home: func() (string, bool) { return "/known", true }}, "/known/interlok-ha/default/h", ""},
-		{"a home in the environment goes first", Source{Hostname: "h", Environ: []string{"HOME=/home/u"}, Home: Home}, "/home/u/.local/state/interlok-ha/default/h", ""},
+		{"a home in the environment goes first", Source{Hostname: "h", Environ: []string{"HOME=/home/u"}, Home: userdir.Home}, "/home/u/.local/state/interlok-ha/default/h", ""},
 		{"no home, not needed", Source{Hostname: "h", Sets: []string{"failover.state.dir=/x"}}, "/x", ""},
 		{"no host name", Source{Root: true}, "", "default: failover.name: the host name cannot be used as the name: the name is empty; choose a name with --name or failover.name"},
 		{"host name that turns the writing", Source{Root: true, Hostname: "a\u202eb"}, "", "default: failover.name: the host name cannot be used as the name: \"a\\u202eb\" has a character that cannot be seen, or is not UTF-8; choose a name with --name or failover.name"},
@@ -343,7 +345,7 @@ func TestJavaExamples(t *testing.T) {
 			"adp-profiler.properties": pluginFactory + "=com.adaptris.failover.plugin.FailoverInterlokPluginFactory\n",
 		})
 		src := source()
-		src.File, src.HostAddress = "bootstrap.properties", "10.9.8.7"
+		src.File, src.hostAddress = "bootstrap.properties", "10.9.8.7"
 		s, err := Load(src)
 		if err != nil {
 			t.Errorf("%s: %v", tt.name, err)
@@ -359,4 +361,12 @@ func TestJavaExamples(t *testing.T) {
 			t.Errorf("%s: plugins %q", tt.name, s.Profiler.Plugins)
 		}
 	}
+}
+
+// textsOf returns the warnings as they are printed.
+func textsOf(warnings []setting.Warning) (texts []string) {
+	for _, w := range warnings {
+		texts = append(texts, w.String())
+	}
+	return texts
 }

@@ -24,7 +24,7 @@ var subjects = []struct{ title, guide, prefixes string }{
 	{protocol33, "migrating-from-interlok.md#two-protocols", ""},
 }
 
-func subjectOf(k Key) string {
+func subjectOf(k keySpec) string {
 	if k.Design == Design33 {
 		return protocol33
 	}
@@ -39,8 +39,8 @@ func subjectOf(k Key) string {
 
 func TestReference(t *testing.T) {
 	rows := map[string]string{}
-	for _, k := range Keys() {
-		rows[subjectOf(k)] += manual.Row(manual.Code(k.Name), manual.Code(k.Default), k.Kind(), k.Help)
+	for _, k := range allKeys() {
+		rows[subjectOf(k)] += manual.Row(manual.Code(k.Name), manual.Code(k.Default), k.kind.name, k.Help)
 	}
 	if rows[""] != "" {
 		t.Errorf("add a prefix to subjects for these keys:\n%s", rows[""])

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/setting"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
@@ -99,7 +100,7 @@ func (l *loader) crossCheckPings() {
 		if strings.Contains(strings.ToLower(written), "secondary") {
 			reads = "Interlok 4 and later read this name; Interlok 3 only failover.slave.position"
 		}
-		s.Notes = append(s.Notes, Warning{Place: place, Key: written, Text: reads})
+		s.Notes = append(s.Notes, setting.Warning{Place: place, Key: written, Text: reads})
 	}
 	if s.Ping.Timeout < 3*s.Ping.Interval {
 		l.warn("failover.instance.timeout.seconds", "one lost ping and one late one cause a takeover; write at least three times the %v between two pings. Below twice that time this instance sends more pings", s.Ping.Interval)

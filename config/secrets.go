@@ -24,7 +24,7 @@ func isSecret(name, value string) bool {
 }
 
 // secretInOpenFile returns a fault if all users can read the file of settings that has this value of k.
-func secretInOpenFile(k *Key, value, file string, info fs.FileInfo) *Fault {
+func secretInOpenFile(k *keySpec, value, file string, info fs.FileInfo) *Fault {
 	mode := info.Mode().Perm()
 	if runtime.GOOS == "windows" || mode&0o004 == 0 || !isSecret(k.Name, value) {
 		return nil

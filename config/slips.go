@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/userdir"
 )
 
 // variablePattern matches what looks like a variable of a shell or a template, such as ${HOST}.
@@ -15,14 +16,14 @@ var variablePattern = regexp.MustCompile(`\$\{[^}]*\}?|\$[A-Za-z_]\w*|\{\{.*`)
 
 // checkUnexpanded rejects a value that relies on shell expansion, such as ${HOST} or a leading ~, which settings do not
 // support. Settings that contain a command line are exempt, because the command may expand variables itself.
-func checkUnexpanded(k *Key, value, path string) *Fault {
+func checkUnexpanded(k *keySpec, value, path string) *Fault {
 	variable := variablePattern.FindString(value)
 	if variable != "" && k.Secret { // what looks like a variable may be a part of a password
 		return complain("write the value itself, and in a URL $ as %24 and { as %7B",
 			"it seems to contain a variable, which is not expanded")
 	}
 	if variable != "" && k.kind.name != commandKind {
-		return complain("write the value itself, or give it with --set or "+k.Env(),
+		return complain("write the value itself, or give it with --set or "+k.env(),
 			"%s is not expanded", quote(variable))
 	}
 
@@ -44,7 +45,7 @@ var nestedKey = regexp.MustCompile(`failover\.[a-z.]+\s*[=:]`)
 // strayTextHint returns a hint if a value seems to include text by mistake: surrounding quotes, a trailing comment, or
 // the next setting. The parser does not strip such text, so "orders" with quotes names a different cluster than orders
 // without them.
-func strayTextHint(k *Key, value string) string {
+func strayTextHint(k *keySpec, value string) string {
 	switch {
 	case k.kind.name == commandKind: // a command may contain quotes, # and =
 		return ""
@@ -62,7 +63,7 @@ func strayTextHint(k *Key, value string) string {
 
 // keySpellings has the names and aliases of all keys.
 var keySpellings = func() (names []string) {
-	for _, k := range Keys() {
+	for _, k := range allKeys() {
 		names = append(append(names, k.Name), k.Aliases...)
 	}
 	return names
@@ -120,11 +121,11 @@ func keyIntendedByEnv(name string, environ []string) string {
 	}
 
 	key := folded[len(prefix[0]):]
-	value := Lookup(environ, name)
+	value := userdir.Lookup(environ, name)
 	switch {
 	case strings.HasPrefix(value, "tcp://"), strings.HasPrefix(value, "udp://"):
 		return "" // Kubernetes sets these for a service called interlok-ha
-	case key == "cluster" && Lookup(environ, envPrefix+"ID") != "":
+	case key == "cluster" && userdir.Lookup(environ, envPrefix+"ID") != "":
 		return "" // an instance sets INTERLOK_HA_CLUSTER for its command, so this is no misspelt key
 	case resemblesKey(key), prefix[1] != "" && slices.Contains(keySpellings, "failover."+key):
 		return key

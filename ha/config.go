@@ -15,6 +15,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/flow"
 	"github.com/interlok-ha/interlok-ha/instance"
+	"github.com/interlok-ha/interlok-ha/internal/setting"
+	"github.com/interlok-ha/interlok-ha/internal/userdir"
 )
 
 // Config has the settings for [Join]. A field that is set takes precedence over the environment.
@@ -173,7 +175,7 @@ func (cfg *Config) load(environ []string) (*config.Settings, error) {
 		Sets:     set,
 		Hostname: host,
 		Root:     os.Geteuid() == 0,
-		Home:     config.Home,
+		Home:     userdir.Home,
 	})
 	if err != nil {
 		return nil, err
@@ -184,7 +186,7 @@ func (cfg *Config) load(environ []string) (*config.Settings, error) {
 	}
 
 	if own, err := parseAddr(cfg.Addr); err == nil && own.Port() == "0" { // harmless for an instance that is alone
-		s.Warnings = append(s.Warnings, config.Warning{
+		s.Warnings = append(s.Warnings, setting.Warning{
 			Place: "Config.Addr",
 			Text:  "no request can be forwarded to port 0; listen first, and write the address of the listener",
 		})

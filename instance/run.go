@@ -20,8 +20,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/endpoint"
 	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
 	"github.com/interlok-ha/interlok-ha/internal/mcast"
+	"github.com/interlok-ha/interlok-ha/internal/setting"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/units"
+	"github.com/interlok-ha/interlok-ha/internal/userdir"
 	"github.com/interlok-ha/interlok-ha/internal/workload"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/witness"
@@ -158,13 +160,13 @@ func (c *Config) fillDefaults() (err error) {
 			Sets:     c.Set,
 			Hostname: host,
 			Root:     os.Geteuid() == 0,
-			Home:     config.Home,
+			Home:     userdir.Home,
 		})
 	}
 
 	if err == nil && c.SocketPath == "" {
-		root := config.SocketRoot(c.Environ, os.Geteuid(), os.TempDir(), config.CanCreate)
-		c.SocketPath, err = config.SocketPath(root, c.Settings.Cluster, c.Settings.Name)
+		root := userdir.SocketRoot(c.Environ, os.Geteuid(), os.TempDir(), userdir.CanCreate)
+		c.SocketPath, err = userdir.SocketPath(root, c.Settings.Cluster, c.Settings.Name)
 	}
 	return err
 }
@@ -176,17 +178,17 @@ func withoutSecrets(environ []string) []string {
 	return slices.DeleteFunc(slices.Clone(environ), func(variable string) bool {
 		name, _, _ := strings.Cut(variable, "=")
 		return name == "NOTIFY_SOCKET" || strings.HasPrefix(name, "WATCHDOG_") ||
-			slices.ContainsFunc(keys, func(k config.Key) bool { return k.Secret && k.Env() == name })
+			slices.ContainsFunc(keys, func(k setting.Key) bool { return k.Secret && k.Env == name })
 	})
 }
 
 // CheckHere returns warnings about valid settings that would fail on this machine. It also warns if this
 // instance has so many votes that a second one with the same settings could not vote. These are not errors,
 // because the settings may be meant for another machine.
-func CheckHere(s *config.Settings) (warnings []config.Warning) {
+func CheckHere(s *config.Settings) (warnings []setting.Warning) {
 	warn := func(when bool, key, text string, args ...any) {
 		if when {
-			warning := config.Warning{Place: originOf(s, key), Key: key, Text: fmt.Sprintf(text, args...)}
+			warning := setting.Warning{Place: originOf(s, key), Key: key, Text: fmt.Sprintf(text, args...)}
 			warnings = append(warnings, warning)
 		}
 	}

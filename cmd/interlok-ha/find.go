@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/userdir"
 )
 
 // This file finds the sockets of the instances on this machine.
@@ -22,11 +23,11 @@ const (
 	loginFolders  = "/run/user/"       // the XDG_RUNTIME_DIR of a login is in this folder
 )
 
-// socketRoot returns the folder that holds the sockets of all clusters; see config.SocketRoot.
+// socketRoot returns the folder that holds the sockets of all clusters; see userdir.SocketRoot.
 func (a *app) socketRoot(cluster string) string {
-	return config.SocketRoot(a.environ, os.Geteuid(), os.TempDir(), func(dir string) bool {
+	return userdir.SocketRoot(a.environ, os.Geteuid(), os.TempDir(), func(dir string) bool {
 		// The cluster's subfolder is enough, because the unit interlok-ha@.service may write only there.
-		return config.CanCreate(dir) || config.CanCreate(config.SocketDir(dir, cluster))
+		return userdir.CanCreate(dir) || userdir.CanCreate(userdir.SocketDir(dir, cluster))
 	})
 }
 
@@ -148,7 +149,7 @@ func (a *app) otherRootWith(cluster, name string) string {
 func otherRoots(runtimeDir string, uid int, tempDir string) []string {
 	rootOf := func(runtimeDir, tempDir string) string {
 		environ := []string{"XDG_RUNTIME_DIR=" + runtimeDir}
-		return config.SocketRoot(environ, uid, tempDir, func(string) bool { return false })
+		return userdir.SocketRoot(environ, uid, tempDir, func(string) bool { return false })
 	}
 
 	switch {

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/pauses"
+	"github.com/interlok-ha/interlok-ha/internal/setting"
 )
 
 var leaseOfInit = pauses.Lease{Delay: 200 * time.Millisecond, Retries: 5, HasQuorum: true}
@@ -85,7 +85,7 @@ func TestAdviceAboutAGapEnds(t *testing.T) {
 		record(time.Second)
 		h.Close()
 		h = Open(cfg)
-		h.Started("1", []config.Shown{{Key: stopTimeoutKey, Value: "1m"}})
+		h.Started("1", []setting.Shown{{Key: stopTimeoutKey, Value: "1m"}})
 		expect("after a restart with another stop timeout", "gap of 1s")
 		h.Close()
 		cfg.Lease *= 2

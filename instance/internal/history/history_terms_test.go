@@ -6,10 +6,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/setting"
 )
 
 // These tests show which term an event or an observation changes, and which it leaves alone.
@@ -178,7 +178,7 @@ func TestQuickTakeoverAndPlannedEndAreNoOutages(t *testing.T) {
 
 func TestNewStopTimeoutEndsItsReport(t *testing.T) {
 	withObserver(t, func(t *testing.T, h *History) {
-		h.Started("1", []config.Shown{{Key: stopTimeoutKey, Value: "10s"}})
+		h.Started("1", []setting.Shown{{Key: stopTimeoutKey, Value: "10s"}})
 		if got := h.View().Changes; len(got) > 0 {
 			t.Errorf("changes at the first start = %v, want none", got)
 		}
@@ -189,7 +189,7 @@ func TestNewStopTimeoutEndsItsReport(t *testing.T) {
 		}
 
 		h.Close()
-		h.Started("1", []config.Shown{{Key: stopTimeoutKey, Value: "20s"}})
+		h.Started("1", []setting.Shown{{Key: stopTimeoutKey, Value: "20s"}})
 		if got := h.StopTimeout(); got != "" {
 			t.Errorf("report = %q, want none", got)
 		}

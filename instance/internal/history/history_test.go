@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/setting"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -151,13 +151,13 @@ func TestHistoryIsKept(t *testing.T) {
 // The next start names what is different, but not the values, and the orders of the last run are kept.
 func TestHistoryKeepsChanges(t *testing.T) {
 	dir := t.TempDir()
-	start := func(version string, settings ...config.Shown) *History {
+	start := func(version string, settings ...setting.Shown) *History {
 		h := open(dir, "a", heartbeat.InstanceID{1})
 		h.Started(version, settings)
 		return h
 	}
-	delay := func(value, origin string) config.Shown {
-		return config.Shown{Key: "failover.delay", Value: value, Origin: origin}
+	delay := func(value, origin string) setting.Shown {
+		return setting.Shown{Key: "failover.delay", Value: value, Origin: origin}
 	}
 	h := start("1", delay("1000", "default"))
 	h.RecordChange("drain by root")

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/userdir"
 )
 
 // exitLate is the exit code of an instance whose work did not return in time. A freeze or a busy machine causes it.
@@ -38,7 +38,7 @@ type machine struct {
 func newMachine(c *cluster, host int, set []string) *machine {
 	name := fmt.Sprint("n", host)
 	run := filepath.Join("/run", c.name, name)
-	api, err := config.SocketPath("/run/interlok-ha", c.name, name)
+	api, err := userdir.SocketPath("/run/interlok-ha", c.name, name)
 	must(c.t, err)
 	m := &machine{
 		t:       c.t,

@@ -15,6 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
+	"github.com/interlok-ha/interlok-ha/internal/setting"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -66,7 +67,7 @@ type Machine struct {
 	File     string            // path of the settings, or "" if they come from the environment
 	Target   shell.Target      // the cluster on which advised commands act
 	Version  string            // the version of this program
-	Warnings []config.Warning  // the warnings of `config check` about this machine
+	Warnings []setting.Warning // the warnings of `config check` about this machine
 	Witness  string            // what the witness database has answered
 	Service  map[string]string // properties of the service that reads File, or nil if there is none
 	Command  []string          // the command that this service passes to the instance

@@ -12,6 +12,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/setting"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/vip"
 )
@@ -83,7 +84,7 @@ func TestQuorumAndKeyAreAdvisedWhereTheyHelp(t *testing.T) {
 func TestWarningsAreNamedAfterTheirSettings(t *testing.T) {
 	p := runningMachine(t)
 	p.Witness = "it answers"
-	p.Warnings = []config.Warning{{Key: "failover.votes"}, {Key: "failover.quorum"}, {Key: "failover.health.command"}}
+	p.Warnings = []setting.Warning{{Key: "failover.votes"}, {Key: "failover.quorum"}, {Key: "failover.health.command"}}
 
 	wantChecks(t, checksOf(p.addConfigWarnings),
 		"warning votes", "warning quorum", "failed health.command", "ok witness: it answers")
@@ -95,7 +96,7 @@ func TestUnitsAndAddressesAreConfirmedOnlyOnAFitCandidate(t *testing.T) {
 	p.Settings.Network.Addresses = []vip.Address{{Prefix: netip.MustParsePrefix("192.0.2.10/24")}}
 	wantChecks(t, checksOf(p.addConfigWarnings), "ok unit: nginx.service", "ok address")
 
-	p.Warnings = []config.Warning{{Key: "failover.workload.unit"}, {Key: "failover.address"}}
+	p.Warnings = []setting.Warning{{Key: "failover.workload.unit"}, {Key: "failover.address"}}
 	wantChecks(t, checksOf(p.addConfigWarnings), "failed unit", "failed address")
 
 	p.Warnings = nil

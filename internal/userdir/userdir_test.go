@@ -1,4 +1,4 @@
-package config
+package userdir
 
 import (
 	"fmt"
@@ -28,8 +28,7 @@ func TestSocketRoot(t *testing.T) {
 }
 
 // Without HOME the state goes where the system says that the user lives, and
-// where that cannot be written, to a folder that does not last. Only that is
-// told of.
+// where that cannot be written, to a folder that does not last.
 func TestHome(t *testing.T) {
 	yes, no := func(string) bool { return true }, func(string) bool { return false }
 	for _, tt := range []struct {
@@ -45,36 +44,6 @@ func TestHome(t *testing.T) {
 		dir, lasts := homeOr(tt.home, 7, "/tmp", tt.can)
 		if dir != tt.want || lasts != tt.lasts {
 			t.Errorf("home %q: got %s, %v, want %s, %v", tt.home, dir, lasts, tt.want, tt.lasts)
-		}
-		s, err := Load(Source{Hostname: "h", Home: func() (string, bool) { return dir, lasts }})
-		if err != nil || s.StateDir != dir+"/interlok-ha/default/h" {
-			t.Errorf("home %q: %+v, %v", tt.home, s, err)
-			continue
-		}
-		told := match(textsOf(s.Warnings), "failover.state.dir: there is no home directory")
-		if told == lasts {
-			t.Errorf("home %q: warnings %q", tt.home, s.Warnings)
-		}
-	}
-}
-
-// Only a home that is surely another's is passed over.
-func TestForeignHome(t *testing.T) {
-	for _, tt := range []struct {
-		home  string
-		known bool
-		can   string
-		want  bool
-	}{
-		{"/", false, "", true},
-		{"/", true, "", true}, // as Podman writes it into /etc/passwd
-		{"/root", false, "", true},
-		{"/home/u", true, "", false}, // not mounted yet
-		{"/home/u", false, "/home/u", false},
-		{"/", false, "/.local/state", false}, // a volume
-	} {
-		if got := notOwnHome(tt.home, tt.known, func(dir string) bool { return dir == tt.can }); got != tt.want {
-			t.Errorf("%+v: got %v", tt, got)
 		}
 	}
 }
@@ -127,18 +96,5 @@ func TestCanCreate(t *testing.T) {
 	}
 	if CanCreate(dir) {
 		t.Error("a folder without write permission can be written")
-	}
-}
-
-func TestQuorumRefusesATemporaryStateDirectory(t *testing.T) {
-	src := Source{Hostname: "h", Home: func() (string, bool) { return "/tmp/interlok-ha-7", false }}
-	for sets, want := range map[string]string{
-		"key=none":                               "",
-		"key=none quorum=2":                      "failover.state.dir: there is no home directory",
-		"key=none quorum=2 state.dir=/tmp/votes": "",
-	} {
-		if got := faultsOf(src, sets); !match(got, want) {
-			t.Errorf("%q has the faults %q, want %q", sets, got, want)
-		}
 	}
 }

@@ -1,10 +1,10 @@
-package config
+package setting
 
 import "github.com/interlok-ha/interlok-ha/internal/escape"
 
 // Warning is about a setting that is valid, but may not do what was meant.
 type Warning struct {
-	Place string // where the setting was made, as in [Fault] or in [Shown].Origin; it may be empty
+	Place string // where the setting was made, as in config.Fault or in [Shown].Origin; it may be empty
 	Key   string // key or variable of the setting; empty if the warning is about a whole file
 	Text  string
 }

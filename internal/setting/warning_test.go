@@ -1,14 +1,6 @@
-package config
+package setting
 
 import "testing"
-
-// textsOf returns the warnings as they are printed.
-func textsOf(warnings []Warning) (texts []string) {
-	for _, w := range warnings {
-		texts = append(texts, w.String())
-	}
-	return texts
-}
 
 func TestWarningLeavesOutItsEmptyParts(t *testing.T) {
 	for want, w := range map[string]Warning{
