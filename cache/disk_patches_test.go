@@ -240,7 +240,7 @@ func TestSalvageNamesTheEntryWhosePatchesFollowADamagedOne(t *testing.T) {
 		patchFrame(14, at(3), 13, at(2), recordOfPut("later", "v")),
 	)
 
-	lost, _, err := Salvage(bytes.NewReader(file), nil, 0)
+	lost, _, err := withoutMaps.Salvage(bytes.NewReader(file), nil, 0)
 	var values []string
 	for _, s := range lost {
 		values = append(values, string(s.Value))
@@ -251,7 +251,7 @@ func TestSalvageNamesTheEntryWhosePatchesFollowADamagedOne(t *testing.T) {
 	}
 
 	ignore := func(string, *Entry) error { return nil }
-	if err := ReadCopy(bytes.NewReader(file), ignore); !strings.Contains(fmt.Sprint(err), says) {
+	if err := readCopy(bytes.NewReader(file), ignore); !strings.Contains(fmt.Sprint(err), says) {
 		t.Errorf("ReadCopy returns %v, want %q", err, says)
 	}
 
@@ -261,7 +261,7 @@ func TestSalvageNamesTheEntryWhosePatchesFollowADamagedOne(t *testing.T) {
 	}
 
 	rewritten := slices.Concat(file, logFrameFrom(16, recordOfPut("k", "finished")))
-	if _, _, err := Salvage(bytes.NewReader(rewritten), nil, 0); err != nil {
+	if _, _, err := withoutMaps.Salvage(bytes.NewReader(rewritten), nil, 0); err != nil {
 		t.Errorf("a whole version follows the patches, but the error is %v", err)
 	}
 }

@@ -5,9 +5,6 @@ import (
 	"time"
 )
 
-// IsInternal reports whether this is the cache that Maps.Internal names.
-func (n *Named) IsInternal() bool { return n.cache.isInternal(n.name) }
-
 // ReserveForMessages sets Reserve in Config.Maps while the cache is in use. Without Config.Maps it does nothing.
 func (n *Named) ReserveForMessages() {
 	n.cache.mu.Lock()

@@ -327,15 +327,15 @@ func TestMessageIsWrittenByItsID(t *testing.T) {
 }
 
 func TestOnlyTheCacheThatMapsNamesIsInternal(t *testing.T) {
-	if openCache(t).named().IsInternal() {
+	if openCache(t).isInternal(DefaultName) {
 		t.Error("a cache is internal without Config.Maps")
 	}
 
 	a := openCache(t, asMaps(evictWhenFull), func(cfg *Config) { cfg.Maps.Internal = "other" })
 	for name, want := range map[string]bool{"other": true, DefaultName: false} {
 		t.Run(name, func(t *testing.T) {
-			if got := a.cacheNamed(name).IsInternal(); got != want {
-				t.Errorf("IsInternal of %s = %v, want %v", name, got, want)
+			if got := a.isInternal(name); got != want {
+				t.Errorf("isInternal of %s = %v, want %v", name, got, want)
 			}
 		})
 	}

@@ -28,18 +28,18 @@ func TestSalvage(t *testing.T) {
 	if err := a.named().Remove(t.Context(), "payout"); err != nil {
 		t.Fatal(err)
 	}
-	if lost, _, err := Salvage(bytes.NewReader(file), a.Terms(), a.Pos().N); len(lost) > 0 || err != nil {
+	if lost, _, err := withoutMaps.Salvage(bytes.NewReader(file), a.Terms(), a.Pos().N); len(lost) > 0 || err != nil {
 		t.Errorf("Salvage against the same log = %+v, %v, want nothing", lost, err)
 	}
 
 	other := []Term{{Epoch: 1, Master: InstanceID{1}.String(), From: 1}}
-	lost, shared, err := Salvage(bytes.NewReader(file), other, 100)
+	lost, shared, err := withoutMaps.Salvage(bytes.NewReader(file), other, 100)
 	if len(lost) != 1 || !lost[0].InFlight || lost[0].Existed || shared != 0 || err != nil {
 		t.Errorf("Salvage against another log = %+v, %d, %v, want one new entry in flight and no shared record",
 			lost, shared, err)
 	}
 
-	if _, _, err := Salvage(strings.NewReader("I am no copy of a cache"), nil, 0); err == nil {
+	if _, _, err := withoutMaps.Salvage(strings.NewReader("I am no copy of a cache"), nil, 0); err == nil {
 		t.Error("Salvage accepts a file that is not a copy of a cache")
 	}
 }
@@ -117,7 +117,7 @@ func TestSalvageSkipsARecordWithAnImpossibleCacheIndex(t *testing.T) {
 	record := oplog.Record{Op: oplog.OpPut, Cache: MaxCaches, Key: []byte("bad")}
 	file := append(read(t, filepath.Join(a.cfg.Dir, copyFileName)), frame.New(frame.Live, record.Append(body))...)
 
-	lost, _, err := Salvage(bytes.NewReader(file), nil, 0)
+	lost, _, err := withoutMaps.Salvage(bytes.NewReader(file), nil, 0)
 	if err != nil || len(lost) != 1 || lost[0].Key != "k" {
 		t.Errorf("Salvage = %+v, %v, want only the entry k", lost, err)
 	}
@@ -234,11 +234,11 @@ func TestSalvageReturnsAReadErrorWithWhatItHasFound(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			open := func() io.Reader { return io.MultiReader(bytes.NewReader(c.file), iotest.ErrReader(errBrokenDisk)) }
-			lost, _, err := Salvage(open(), nil, 0)
+			lost, _, err := withoutMaps.Salvage(open(), nil, 0)
 			wantErrorText(t, err, errBrokenDisk.Error())
 
 			read := 0
-			err = ReadCopy(open(), func(string, *Entry) error { read++; return nil })
+			err = readCopy(open(), func(string, *Entry) error { read++; return nil })
 			wantErrorText(t, err, errBrokenDisk.Error())
 			if len(lost) != c.found || read != c.found {
 				t.Errorf("Salvage finds %d entries and ReadCopy %d, want %d", len(lost), read, c.found)

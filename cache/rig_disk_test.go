@@ -2,11 +2,13 @@ package cache
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"os"
@@ -254,7 +256,7 @@ func filesIn(t *testing.T, dir string) map[string]string {
 func readableEntries(t *testing.T, file []byte) map[string]string {
 	t.Helper()
 	all := map[string]string{}
-	err := ReadCopy(bytes.NewReader(file), func(cache string, e *Entry) error {
+	err := readCopy(bytes.NewReader(file), func(cache string, e *Entry) error {
 		all[cache+"/"+e.Key] = string(e.Value)
 		return nil
 	})
@@ -381,4 +383,22 @@ func partsOfBackup(h BackupHeader, entries []byte) [][]byte {
 	names := welcomeBytes()
 	sum := sha256.Sum256(slices.Concat(head, names[frame.HeaderSize:], entries))
 	return [][]byte{head, names, frame.New(frame.Snapshot, entries), frame.New(frame.Snapped, sum[:])}
+}
+
+// withoutMaps salvages a file in which each key has only one kind of value.
+var withoutMaps *Maps
+
+// readCopy reads a cache file from Config.Dir and passes every entry to the callback, oldest first. It also
+// recovers what it can from damaged files, such as those that [Cache.SetAside] lists.
+// If reading fails, it passes on the entries up to there, and then returns that error. It also ends with an error if
+// damage has cost the latest version of entries that were in flight. That error names them.
+func readCopy(file io.Reader, each func(cache string, e *Entry) error) error {
+	f, readErr := salvageFile(file, nil)
+	for _, h := range f.entries() {
+		e := Entry{Key: h.entry.key(), Value: h.entry.value(), N: h.number, InFlight: h.entry.inFlight}
+		if err := each(h.table.spec.Name, &e); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(readErr, f.skippedPatchesError(0))
 }

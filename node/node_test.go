@@ -4,49 +4,16 @@ import (
 	"context"
 	"errors"
 	"os"
-	"reflect"
 	"runtime"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/rs/zerolog"
-
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance"
 	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/test/system"
-	"github.com/interlok-ha/interlok-ha/witness/etcd"
 )
-
-// Each field of Options arrives in the field of the same name in instance.Config.
-func TestOptionsArrive(t *testing.T) {
-	for field := range reflect.TypeFor[Options]().Fields() {
-		o := Options{}
-		v := reflect.ValueOf(&o).Elem().FieldByName(field.Name)
-		switch v.Kind() {
-		case reflect.Pointer:
-			v.Set(reflect.New(v.Type().Elem()))
-		case reflect.Slice:
-			v.Set(reflect.MakeSlice(v.Type(), 1, 1))
-		case reflect.Map:
-			v.Set(reflect.MakeMap(v.Type()))
-		case reflect.Func:
-			v.Set(reflect.MakeFunc(v.Type(), nil))
-		case reflect.Chan:
-			v.Set(reflect.MakeChan(reflect.ChanOf(reflect.BothDir, v.Type().Elem()), 0))
-		default:
-			for _, example := range []any{true, "text", os.Stdin, new(etcd.Store), zerolog.Nop()} {
-				if reflect.TypeOf(example).AssignableTo(v.Type()) {
-					v.Set(reflect.ValueOf(example))
-				}
-			}
-		}
-		if reflect.ValueOf(o.config()).FieldByName(field.Name).IsZero() {
-			t.Errorf("%s is lost", field.Name)
-		}
-	}
-}
 
 // A program that imports only this package has every driver.
 func TestDrivers(t *testing.T) {
@@ -68,7 +35,10 @@ func TestExitError(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	s := settings(t, "failover.workload.restart=no")
-	n, err := New(Options{Settings: s, Command: []string{"sh", "-c", "exit 7"}, Environ: os.Environ(), SocketPath: s.StateDir + "/a.sock"})
+	n, err := New(Config{
+		Settings: s, Command: []string{"sh", "-c", "exit 7"}, Environ: os.Environ(),
+		SocketPath: s.StateDir + "/a.sock",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ type cut struct {
 	reigns chan<- string            // receives the senders that claim to be master; skipped when full
 }
 
-// drop reports whether to discard a received packet. It is passed to the instance as node.Options.Drop.
+// drop reports whether to discard a received packet. It is passed to the instance as node.Config.Drop.
 func (c *cut) drop(_ netip.AddrPort, p *heartbeat.Packet) bool {
 	if p.State.Reigns() {
 		select {

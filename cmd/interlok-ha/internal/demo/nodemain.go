@@ -17,6 +17,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/examples/orders/shop"
+	core "github.com/interlok-ha/interlok-ha/instance"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/node"
 )
@@ -56,10 +57,10 @@ func runNode(args, environ []string, stdin io.Reader, stdout, stderr io.Writer) 
 	say := &statusWriter{out: stdout}
 	var n *node.Node
 	log := nodeLog(stderr)
-	n, err = node.New(node.Options{
+	n, err = node.New(node.Config{
 		Settings: s, Environ: environ, Stderr: stderr, Log: log,
 		Now: over, SocketPath: socket, Drop: c.drop, Keeper: hasKeeper,
-		Work: func(ctx context.Context, m *node.Master) error {
+		Work: func(ctx context.Context, m *core.Master) error {
 			ctx, cancel := context.WithCancel(ctx)
 			var refund sync.WaitGroup
 			defer refund.Wait()
@@ -107,7 +108,7 @@ func runNode(args, environ []string, stdin io.Reader, stdout, stderr io.Writer) 
 }
 
 // processOrders runs the order processor of examples/orders while this instance is master.
-func processOrders(ctx context.Context, m *node.Master, name, world string, say *statusWriter) error {
+func processOrders(ctx context.Context, m *core.Master, name, world string, say *statusWriter) error {
 	market, err := shop.Dial(world, world)
 	if err != nil {
 		return err
