@@ -294,7 +294,9 @@ func laterPacket() *Packet {
 // Packets of the first release end with the heard list, and so does one without traits.
 func TestTraits(t *testing.T) {
 	c := codec(t, "orders", 3, key1)
-	for _, traits := range []announce.Traits{0, announce.TraitTold, announce.TraitTold | announce.TraitLone, announce.TraitTold | announce.TraitAsks, announce.TraitTold | announce.TraitReasons, announce.TraitTold | announce.TraitCause} {
+	for _, traits := range []announce.Traits{0, announce.TraitTold, announce.TraitTold | announce.TraitLone,
+		announce.TraitTold | announce.TraitAsks, announce.TraitTold | announce.TraitReasons, announce.TraitTold |
+			announce.TraitCause} {
 		p := fullPacket()
 		if p.Traits = traits; traits.Has(announce.TraitReasons) {
 			p.Reasons = announce.ReasonDisk | announce.ReasonStarting
@@ -309,7 +311,8 @@ func TestTraits(t *testing.T) {
 		if more := len(b) - len(vector(t, "signed.hex")); (more == 0) != (traits == 0) {
 			t.Errorf("traits %b: %d bytes more", traits, more)
 		}
-		if end := b[:len(b)-tagSize]; traits.Has(announce.TraitReasons) && !bytes.HasSuffix(end, []byte{0x41, 0x12, 0x00}) {
+		if end := b[:len(b)-tagSize]; traits.Has(announce.TraitReasons) &&
+			!bytes.HasSuffix(end, []byte{0x41, 0x12, 0x00}) {
 			t.Errorf("it ends with % x", end[len(end)-3:])
 		}
 		var got Packet
@@ -503,7 +506,8 @@ func TestVotersOnTheWire(t *testing.T) {
 		t.Fatalf("%d bytes, %v", len(b), err)
 	}
 	var got Packet
-	if err := c.Open(b, &got); err != nil || got.Voters != p.Voters || got.Mark != 7 || got.Wish != 2 || p.Voters.Total() != announce.MaxSeats {
+	if err := c.Open(b, &got); err != nil || got.Voters != p.Voters || got.Mark != 7 || got.Wish != 2 ||
+		p.Voters.Total() != announce.MaxSeats {
 		t.Errorf("%+v, %v, want %+v", got.Voters, err, p.Voters)
 	}
 }

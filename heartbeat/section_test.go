@@ -28,7 +28,8 @@ func TestSectionBytes(t *testing.T) {
 	if got := string(p.append(nil)); got != head+"\x80"+copySection {
 		t.Errorf("the packet ends with % x", got[len(head):])
 	}
-	flags := []announce.CopyFlags{announce.CopyCommits, announce.CopyIntact, announce.CopyDurable, announce.CopyNone, announce.CopyBorrow, announce.CopyReturn}
+	flags := []announce.CopyFlags{announce.CopyCommits, announce.CopyIntact, announce.CopyDurable, announce.CopyNone,
+		announce.CopyBorrow, announce.CopyReturn}
 	if !slices.Equal(flags, []announce.CopyFlags{1, 2, 4, 8, 16, 32}) {
 		t.Errorf("the flags are %v", flags)
 	}
@@ -143,7 +144,8 @@ func TestLongestPacket(t *testing.T) {
 	p := fullPacket()
 	p.Name = strings.Repeat("x", MaxName)
 	p.Heard = make([]Heard, 32)
-	p.Traits = announce.TraitTold | announce.TraitVoters | announce.TraitReasons | announce.TraitCause | announce.TraitSections
+	p.Traits = announce.TraitTold | announce.TraitVoters | announce.TraitReasons | announce.TraitCause |
+		announce.TraitSections
 	p.Voters = announce.Voters{Epoch: MaxEpoch, Quorum: 8}
 	for i := range byte(announce.MaxSeats) {
 		p.Voters.Add(announce.Seat{Node: [4]byte{i, 1}, Mark: 9, Votes: 1})

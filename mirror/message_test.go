@@ -65,9 +65,11 @@ func TestExtremes(t *testing.T) {
 	for _, m := range []Message{
 		{State: Done, Started: math.MinInt64, Updated: math.MaxInt64, Attempts: math.MaxUint32},
 		{State: Done, Started: math.MaxInt64, Updated: math.MinInt64},
-		{State: InFlight, ID: strings.Repeat("i", MaxName), Error: strings.Repeat("e", maxError), Payload: make([]byte, 1<<20)},
+		{State: InFlight, ID: strings.Repeat("i", MaxName), Error: strings.Repeat("e", maxError),
+			Payload: make([]byte, 1<<20)},
 		{State: InFlight, ID: "\x00\xff\n"},
-		{State: InFlight, Epoch: math.MaxUint64, begun: math.MaxUint64, Steps: slices.Repeat([]Step{{Order: math.MaxUint32, Attempt: math.MaxUint32}}, MaxSteps)},
+		{State: InFlight, Epoch: math.MaxUint64, begun: math.MaxUint64,
+			Steps: slices.Repeat([]Step{{Order: math.MaxUint32, Attempt: math.MaxUint32}}, MaxSteps)},
 		{State: InFlight, begun: 1},
 	} {
 		b, err := m.MarshalBinary()

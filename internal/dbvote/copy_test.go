@@ -51,7 +51,8 @@ func TestCopy(t *testing.T) {
 
 // TestInitOnCopy: the register that an operator makes of a copy belongs to its server at once, and skips epochs.
 func TestInitOnCopy(t *testing.T) {
-	store := &copyStore{witness.State{Value: `{"id":"old","epoch":2,"life":"1","server":"one"}`, Server: "two", Life: "2"}}
+	store := &copyStore{witness.State{Value: `{"id":"old","epoch":2,"life":"1","server":"one"}`, Server: "two",
+		Life: "2"}}
 	id, err := Init(t.Context(), store)
 	st := store.State
 	if err != nil || id == "old" || Home(st) != "two" || HomeLife(st) != "2" || parse(st.Value).Epoch <= lostEpochs {

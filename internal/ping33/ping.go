@@ -185,7 +185,8 @@ type Codec struct {
 // are sent by multicast.
 func NewCodec(host string, port uint16) (*Codec, error) {
 	if !cleanHost(host) {
-		return nil, fmt.Errorf("heartbeat: the host %q must be 1 to %d bytes of text: %w", host, MaxHost, heartbeat.ErrField)
+		return nil, fmt.Errorf("heartbeat: the host %q must be 1 to %d bytes of text: %w", host, MaxHost,
+			heartbeat.ErrField)
 	}
 	return &Codec{host: host, port: port}, nil
 }

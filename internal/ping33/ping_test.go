@@ -56,7 +56,8 @@ func recordings(t testing.TB) (all []recorded) {
 			t.Fatal(err)
 		}
 		all = append(all, recorded{
-			Ping{Host: f[0], Port: uint16(number(f[1])), Instance: heartbeat.InstanceID(id), Type: uint32(number(f[3])), Position: int32(number(f[4]))},
+			Ping{Host: f[0], Port: uint16(number(f[1])), Instance: heartbeat.InstanceID(id),
+				Type: uint32(number(f[3])), Position: int32(number(f[4]))},
 			f[1], b,
 		})
 		if got := heartbeat.InstanceID(id).UUID(); got != f[2] {
@@ -89,7 +90,8 @@ func TestPingRecorded(t *testing.T) {
 
 // TestPingRefused: one wrong byte each. PROTOCOL.md §11.1.
 func TestPingRefused(t *testing.T) {
-	good, err := (&Ping{Host: "10.0.0.1", Port: 4444, Instance: heartbeat.InstanceID{1}, Type: Slave, Position: 2}).AppendBinary(nil)
+	good, err := (&Ping{Host: "10.0.0.1", Port: 4444, Instance: heartbeat.InstanceID{1}, Type: Slave,
+		Position: 2}).AppendBinary(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,7 +169,8 @@ func TestPingCodec(t *testing.T) {
 		{heartbeat.StateDraining, heartbeat.StateMaster, 0, 0},
 		{heartbeat.StateStopping, heartbeat.StateSlave, 65535, 65535},
 	} {
-		b, err := c.Seal(nil, &heartbeat.Packet{State: tt.state, Instance: heartbeat.InstanceID{9}, Position: tt.position, Name: "ignored"})
+		b, err := c.Seal(nil, &heartbeat.Packet{State: tt.state, Instance: heartbeat.InstanceID{9},
+			Position: tt.position, Name: "ignored"})
 		if err != nil || len(b) != Size {
 			t.Fatalf("%v: %d bytes, %v", tt.state, len(b), err)
 		}
@@ -177,21 +180,24 @@ func TestPingCodec(t *testing.T) {
 			t.Fatal(err)
 		}
 		want := heartbeat.Packet{
-			Kind: heartbeat.KindHeartbeat, State: tt.want, Flags: heartbeat.FlagCandidate, Instance: heartbeat.InstanceID{9},
-			Seq: before + 1, Position: tt.wantPos, Name: "host:20001", Heard: p.Heard,
+			Kind: heartbeat.KindHeartbeat, State: tt.want, Flags: heartbeat.FlagCandidate,
+			Instance: heartbeat.InstanceID{9},
+			Seq:      before + 1, Position: tt.wantPos, Name: "host:20001", Heard: p.Heard,
 		}
 		if !reflect.DeepEqual(p, &want) || len(p.Heard) != 0 {
 			t.Errorf("%v: got %+v\nwant %+v", tt.state, p, want)
 		}
 	}
 
-	far, _ := (&Ping{Host: "::1", Instance: heartbeat.InstanceID{9}, Type: Slave, Position: math.MaxInt32}).AppendBinary(nil)
+	far, _ := (&Ping{Host: "::1", Instance: heartbeat.InstanceID{9}, Type: Slave,
+		Position: math.MaxInt32}).AppendBinary(nil)
 	var p heartbeat.Packet
 	if err := c.Open(far, &p); err != nil || p.Position != math.MaxUint16 || p.Name != "[::1]:0" {
 		t.Errorf("Open = %+v, %v; want position 65535 and the name [::1]:0", p, err)
 	}
 	// A ping of 24 bytes names its sender by the id, and that name makes one.
-	if err := c.Open(far[46:], &p); err != nil || p.Name != (heartbeat.InstanceID{9}).UUID() || p.Position != math.MaxUint16 {
+	if err := c.Open(far[46:], &p); err != nil || p.Name != (heartbeat.InstanceID{9}).UUID() ||
+		p.Position != math.MaxUint16 {
 		t.Errorf("Open of a short ping = %+v, %v; want position 65535 and the UUID as the name", p, err)
 	}
 	if b, err := c.Seal(nil, &p); err != nil || len(b) != SizeOld {
@@ -203,10 +209,12 @@ func TestPingCodec(t *testing.T) {
 	if host, port, err := SplitName(p.Name); host != "::1" || port != 0 || err != nil {
 		t.Errorf("SplitName = %q, %d, %v; want ::1 and port 0", host, port, err)
 	}
-	if err := c.Open(far[:3], &p); !errors.Is(err, heartbeat.ErrShort) || !reflect.DeepEqual(&p, &heartbeat.Packet{Heard: p.Heard}) {
+	if err := c.Open(far[:3], &p); !errors.Is(err, heartbeat.ErrShort) ||
+		!reflect.DeepEqual(&p, &heartbeat.Packet{Heard: p.Heard}) {
 		t.Errorf("Open of 3 bytes = %+v, %v; want an empty packet and ErrShort", p, err)
 	}
-	if b, err := c.Seal([]byte{1}, &heartbeat.Packet{State: heartbeat.StateSlave}); !errors.Is(err, heartbeat.ErrField) || len(b) != 1 {
+	if b, err := c.Seal([]byte{1}, &heartbeat.Packet{State: heartbeat.StateSlave}); !errors.Is(err,
+		heartbeat.ErrField) || len(b) != 1 {
 		t.Errorf("without an instance: %x, %v", b, err)
 	}
 	for _, host := range []string{"", strings.Repeat("x", 41), "a b", "a\x00b"} {
@@ -224,7 +232,8 @@ func TestPingCodec(t *testing.T) {
 // TestPingInstance: ids of ours can be told from Java's, and ordered as text.
 // PROTOCOL.md §11.2.
 func TestPingInstance(t *testing.T) {
-	for _, random := range [][16]byte{{}, [16]byte([]byte("0123456789abcdef")), [16]byte(bytes.Repeat([]byte{0xff}, 16))} {
+	for _, random := range [][16]byte{{}, [16]byte([]byte("0123456789abcdef")),
+		[16]byte(bytes.Repeat([]byte{0xff}, 16))} {
 		for _, configured := range []bool{false, true} {
 			id := Instance(random, configured)
 			ours, conf := IsInstance(id)
