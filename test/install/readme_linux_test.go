@@ -28,11 +28,12 @@ func TestReadmeWithoutAClone(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("GOBIN", dir)
 	t.Setenv("XDG_RUNTIME_DIR", filepath.Join(dir, "run"))
-	command(t, dir, "go", "install", module+"/cmd/interlok-ha@latest")
+	commit := command(t, "", "git", "rev-parse", "HEAD") // "latest" would be the tag of the last release
+	command(t, dir, "go", "install", module+"/cmd/interlok-ha@"+commit)
 
 	write(t, filepath.Join(dir, "main.go"), read(t, "../../examples/delivered/main.go"), 0o600)
 	command(t, dir, "go", "mod", "init", "example.com/delivered")
-	command(t, dir, "go", "get", module)
+	command(t, dir, "go", "get", module+"@"+commit)
 	command(t, dir, "go", "build", ".")
 
 	t.Run("handler", func(t *testing.T) {
