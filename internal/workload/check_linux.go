@@ -62,7 +62,8 @@ func check(ctx context.Context, cfg HealthConfig, path string, left *sweeper) er
 	}()
 	pid := process.Pid
 	defer forget(pid)
-	left.check, left.born = pid, startOf(pid)
+	left.check = pid
+	left.born = startOf(pid)
 	sweep := sync.OnceFunc(func() { left.sweep(func(int) {}) })
 	inTime := context.AfterFunc(ctx, sweep)
 	// WNOWAIT leaves the ended process a zombie. Until it is reaped, the kernel gives its process id

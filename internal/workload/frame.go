@@ -73,7 +73,8 @@ func (l *lease) update(f frame) bool {
 	if !l.fed || f.epoch > l.epoch || until > l.until {
 		l.until = until
 	}
-	l.epoch, l.fed = f.epoch, true
+	l.epoch = f.epoch
+	l.fed = true
 	return true
 }
 

@@ -164,8 +164,11 @@ func (h *Health) Run(ctx context.Context) error {
 			h.cfg.OnChange(v)
 		}
 	}
-	failures, seen := 0, h.work.Load()
-	patience, pause, wait := h.cfg.Start, h.cfg.Interval, time.Duration(0)
+	failures := 0
+	seen := h.work.Load()
+	patience := h.cfg.Start
+	pause := h.cfg.Interval
+	wait := time.Duration(0)
 	var starting time.Time // end of the time after a start in which failures do not count; zero once a check has passed or the workload was found unhealthy
 	for {
 		select {
@@ -176,9 +179,12 @@ func (h *Health) Run(ctx context.Context) error {
 		}
 		w := h.work.Load()
 		if w != seen {
-			seen, failures = w, 0
+			seen = w
+			failures = 0
 			if w.runs { // check often after a start, because load balancers wait for the first success
-				verdict, pause, wait = nil, firstPause, firstPause
+				verdict = nil
+				pause = firstPause
+				wait = firstPause
 				if starting.IsZero() { // if the workload restarts before a check has passed, the time in which failures do not count is not extended
 					starting = time.Now().Add(patience)
 				}
@@ -186,7 +192,8 @@ func (h *Health) Run(ctx context.Context) error {
 			}
 		}
 		if h.cfg.OnlyWork && !w.runs {
-			starting, wait = time.Time{}, h.cfg.Interval
+			starting = time.Time{}
+			wait = h.cfg.Interval
 			continue
 		}
 		began := time.Now()
@@ -207,7 +214,8 @@ func (h *Health) Run(ctx context.Context) error {
 			failures = 0
 		case err == nil:
 			w.passed.Store(w.runs)
-			failures, starting = 0, time.Time{}
+			failures = 0
+			starting = time.Time{}
 			if w.runs {
 				patience = h.cfg.Start
 			}
@@ -220,7 +228,8 @@ func (h *Health) Run(ctx context.Context) error {
 			}
 			if failures == h.cfg.Failures {
 				if !starting.IsZero() {
-					patience, starting = max(h.cfg.Start, min(2*patience, maxStart)), time.Time{}
+					patience = max(h.cfg.Start, min(2*patience, maxStart))
+					starting = time.Time{}
 				}
 				w.fails.Store(true)
 				report(Verdict{Reason: err})

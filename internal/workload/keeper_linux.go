@@ -208,14 +208,16 @@ func (k *keeper) run() {
 	}
 	k.releaseAddresses()
 	k.reportEnd()
-	clean := k.pid == 0 || len(k.order.Cleanup) == 0 || k.cause == CauseExpired && k.cleanUp()
+	needsCleanup := k.pid != 0 && len(k.order.Cleanup) > 0
+	clean := !needsCleanup || (k.cause == CauseExpired && k.cleanUp())
 	// A keeper that never received a lease must not announce the instance's death. The instance may have
 	// replaced it with a second keeper, whose COMMAND could still be running. A keeper that gets past this
 	// check is the instance's only one.
 	if !k.fed && k.order.path != "" {
 		return
 	}
-	h, gone := k.notifier, k.cause == causeNodeGone
+	h := k.notifier
+	gone := k.cause == causeNodeGone
 	if h != nil {
 		gone = gone && h.awaitExit() || h.exited(0)
 	}
@@ -224,7 +226,9 @@ func (k *keeper) run() {
 	}
 	// Remove the floating addresses first, because a peer takes over as soon as it gets the death notice.
 	removed := vipholder.Remove(k.order.Addresses) == nil
-	if clean = clean || k.cleanUp(); clean && removed && h != nil && h.serve() {
+	clean = clean || k.cleanUp()
+	mayAnnounce := clean && removed && h != nil
+	if mayAnnounce && h.serve() {
 		return // a new instance has started on this machine, and runs its own notification commands
 	}
 	if len(k.order.Notify) > 0 {
@@ -270,7 +274,9 @@ func (k *keeper) runHelper(command []string, timeout time.Duration) {
 	if k.sched != nil {
 		_ = unix.SchedSetAttr(0, k.sched, 0)
 	}
-	k.pid, k.reaped, k.poll[2].Fd = 0, false, -1
+	k.pid = 0
+	k.reaped = false
+	k.poll[2].Fd = -1
 	k.pid, _ = syscall.ForkExec(command[0], command, &syscall.ProcAttr{
 		Env: k.environ, Files: []uintptr{0, 1, 2},
 		Sys: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: unix.SIGKILL},
@@ -339,7 +345,7 @@ func (k *keeper) judge(now time.Duration, alive bool) {
 		k.end(CauseExpired)
 	case k.stopAt == 0 && k.reaped:
 		k.end(CauseExited)
-	case k.stopAt != 0 && (!alive || k.order.StopMain && k.reaped):
+	case k.stopAt != 0 && !alive, k.stopAt != 0 && k.order.StopMain && k.reaped:
 		k.end(CauseStopped)
 	case k.stopAt != 0 && now >= k.stopAt:
 		k.timedOut = true
@@ -440,7 +446,8 @@ func (k *keeper) reap() bool {
 		case pid == 0:
 			return true
 		case pid == k.pid:
-			k.reaped, k.status = true, status
+			k.reaped = true
+			k.status = status
 			if fd := k.poll[2].Fd; fd >= 0 {
 				k.poll[2].Fd = -1
 				_ = unix.Close(int(fd))
@@ -502,7 +509,8 @@ func (k *keeper) reportEnd() {
 // report sends a message to the instance without blocking, and fails if the socket is full. If a lease
 // acknowledgement is lost in this way, the instance treats the keeper process as unresponsive.
 func (k *keeper) report(f frame) error {
-	f.instance, f.epoch = k.instance, cmp.Or(f.epoch, k.epoch)
+	f.instance = k.instance
+	f.epoch = cmp.Or(f.epoch, k.epoch)
 	f.put(&k.out)
 	for {
 		_, err := unix.Write(fdNodeConn, k.out[:])

@@ -88,13 +88,15 @@ func (p *Process) startKeeper(path string, conn, self *os.File) (*os.Process, er
 	files = append(files, p.cfg.HoldFiles...)
 	if !p.bare() {
 		if activated(p.cfg.Env) {
-			o.path, o.argv = ownProgram, append([]string{argv0, verb, activation, path}, p.cfg.Command...)
+			o.path = ownProgram
+			o.argv = append([]string{argv0, verb, activation, path}, p.cfg.Command...)
 		}
 		for _, f := range inherited() {
 			o.Files = append(o.Files, int(f.Fd()))
 			files = append(files, f)
 		}
-		if p.group = foregroundGroup(p.cfg.Stdin); p.group < 0 {
+		p.group = foregroundGroup(p.cfg.Stdin)
+		if p.group < 0 {
 			files[0] = nil
 		}
 		o.Group = max(p.group, 0)

@@ -40,7 +40,8 @@ type procTable struct {
 // scan reads the list of all processes. Some start or end while it reads, so callers repeat the scan
 // until it finds nothing to do.
 func (t *procTable) scan() error {
-	t.procs, t.missed = t.procs[:0], 0
+	t.procs = t.procs[:0]
+	t.missed = 0
 	dir, errno := openAt(append(t.path[:0], "/proc\x00"...))
 	if errno != 0 {
 		return os.NewSyscallError("open /proc", errno)
@@ -122,7 +123,8 @@ func parseStat(pid int, line []byte) (proc, bool) {
 	if i < 0 || i+4 > len(line) {
 		return proc{}, false
 	}
-	state, line := line[i+2], line[i+4:]
+	state := line[i+2]
+	line = line[i+4:]
 	var fields [19]int // the 4th to the 22nd field of the line
 	for i := range fields {
 		end := bytes.IndexByte(line, ' ')
@@ -150,7 +152,8 @@ func (t *procTable) find(pid int) (proc, bool) {
 // below reports whether the process p descends from the process root, according to the last scan.
 func (t *procTable) below(p proc, root int) bool {
 	// Limit the iterations, because a scan is not atomic and its parent links may form a cycle.
-	for ok, i := true, 0; ok && i < len(t.procs); i++ {
+	ok := true
+	for i := 0; ok && i < len(t.procs); i++ {
 		if p.ppid == root {
 			return true
 		}

@@ -146,8 +146,10 @@ func (c child) convert(f func(string) string) child {
 		all[i] = f(text)
 	}
 	argsEnd := 2 + len(c.Args)
-	c.Path, c.Dir = all[0], all[1]
-	c.Args, c.Env = all[2:argsEnd], all[argsEnd:]
+	c.Path = all[0]
+	c.Dir = all[1]
+	c.Args = all[2:argsEnd]
+	c.Env = all[argsEnd:]
 	return c
 }
 

@@ -101,7 +101,8 @@ func (s *Supervisor) Next(now time.Duration, r Result) Decision {
 	if r.Failed() && s.Exceeded(now) {
 		return Decision{Action: ActionResign, NoClaimFor: s.policy.Window}
 	}
-	s.lastEnd, s.lastWait = now, min(max(s.policy.Delay, 2*s.lastWait), MaxRestartDelay)
+	s.lastEnd = now
+	s.lastWait = min(max(s.policy.Delay, 2*s.lastWait), MaxRestartDelay)
 	return Decision{Action: ActionRestart, After: s.lastWait}
 }
 
@@ -113,6 +114,7 @@ func (s *Supervisor) Exceeded(now time.Duration) bool {
 	if len(s.failures) <= s.policy.Limit {
 		return false
 	}
-	s.failures, s.lastWait = nil, 0
+	s.failures = nil
+	s.lastWait = 0
 	return true
 }

@@ -95,7 +95,8 @@ const patientRounds = 40
 // two seconds, it calls the callback once with their number. It waits no longer than that for a process that it
 // cannot judge.
 func (s *sweeper) sweep(stuck func(left int)) {
-	for pause, tries := time.Millisecond, 1; ; pause, tries = min(2*pause, 50*time.Millisecond), tries+1 {
+	pause := time.Millisecond
+	for tries := 1; ; tries++ {
 		left := s.round()
 		isPatient := tries < patientRounds
 		if left == 0 && (s.unknown == 0 || !isPatient) {
@@ -110,6 +111,7 @@ func (s *sweeper) sweep(stuck func(left int)) {
 		// Poll, because wait(2) works only for children of this process, and a pidfd for each process would
 		// cost more.
 		time.Sleep(pause)
+		pause = min(2*pause, 50*time.Millisecond)
 	}
 }
 
@@ -157,7 +159,8 @@ func (s *sweeper) shouldKill(p proc) bool {
 		// A child in another session is assumed to be an adopted orphan. This guess can miss descendants of a
 		// COMMAND that uses the terminal. It is also wrong if the program that imports this package started
 		// the child itself while COMMAND ran.
-		if s.check == 0 && p.ppid == s.self && p.session != s.session || s.marked(p) {
+		isOrphan := s.check == 0 && p.ppid == s.self && p.session != s.session
+		if isOrphan || s.marked(p) {
 			return true
 		}
 		parent, ok := s.table.find(p.ppid)

@@ -240,7 +240,9 @@ func (p *play) handOver(ctx context.Context, s *scene) error {
 func (p *play) master(s *scene) (*instance, *work) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s.Before, s.EpochBefore, s.reigns = p.lastPromotion.name, p.lastPromotion.epoch, p.reigns
+	s.Before = p.lastPromotion.name
+	s.EpochBefore = p.lastPromotion.epoch
+	s.reigns = p.reigns
 	return p.cast[p.lastPromotion.name], p.world.current()
 }
 
@@ -287,7 +289,8 @@ func (p *play) successor(ctx context.Context, s *scene) error {
 	}); err != nil {
 		return err
 	}
-	s.NoWriteMs, s.Redone = (first - last).Milliseconds(), len(k.open)
+	s.NoWriteMs = (first - last).Milliseconds()
+	s.Redone = len(k.open)
 	p.recordMaster(s)
 	return nil
 }
@@ -296,7 +299,9 @@ func (p *play) successor(ctx context.Context, s *scene) error {
 func (p *play) recordMaster(s *scene) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s.After, s.EpochAfter, s.reigns = p.lastPromotion.name, p.lastPromotion.epoch, p.reigns
+	s.After = p.lastPromotion.name
+	s.EpochAfter = p.lastPromotion.epoch
+	s.reigns = p.reigns
 	s.NoMasterMs = (p.lastPromotion.at - p.outage.at).Milliseconds()
 }
 
@@ -348,7 +353,10 @@ func (p *play) masterChanged(s *scene) (bool, error) {
 		return false, fmt.Errorf("unexpected change of master: %s is now master, in epoch %d", p.lastPromotion.name, p.lastPromotion.epoch)
 	}
 	p.note("", plain, "this machine was too busy to run them all, so %s is master now", p.lastPromotion.name)
-	s.After, s.EpochAfter, s.reigns, s.stalls = p.lastPromotion.name, p.lastPromotion.epoch, p.reigns, p.stalls
+	s.After = p.lastPromotion.name
+	s.EpochAfter = p.lastPromotion.epoch
+	s.reigns = p.reigns
+	s.stalls = p.stalls
 	return true, nil
 }
 

@@ -32,7 +32,8 @@ func (b *board) await(ctx context.Context, limit time.Duration, description stri
 	defer late.Stop()
 	for {
 		b.mu.Lock()
-		done, bell := ok(), b.bell
+		done := ok()
+		bell := b.bell
 		b.mu.Unlock()
 		if done {
 			return nil

@@ -44,7 +44,9 @@ func NodeMain(args, environ []string, stdin io.Reader, stdout, stderr io.Writer)
 }
 
 func runNode(args, environ []string, stdin io.Reader, stdout, stderr io.Writer) error {
-	socket, world, sets := args[0], args[1], args[2:]
+	socket := args[0]
+	world := args[1]
+	sets := args[2:]
 	s, err := config.Load(config.Source{Sets: sets, Hostname: "demo"})
 	if err != nil {
 		return err

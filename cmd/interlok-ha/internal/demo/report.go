@@ -79,9 +79,11 @@ func (p *play) report() *Report {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i, s := range p.scenes {
-		last, to := s.last, s.to
+		last := s.last
+		to := s.to
 		if i == len(p.scenes)-1 { // the end belongs to the last act
-			last, to = made, boottime.Now()
+			last = made
+			to = boottime.Now()
 		}
 		row := s.Row
 		row.Counts = audit(books, s.first, last, s.from, to)
@@ -95,7 +97,8 @@ func (p *play) report() *Report {
 		r.Sums.Replayed += row.replayed
 		r.Sums.HandOver.add(row.HandOver)
 	}
-	r.Workflow, r.Sums.Made = p.refund.results, made
+	r.Workflow = p.refund.results
+	r.Sums.Made = made
 	r.Sums.Counts = audit(books, 1, made, 0, boottime.Now())
 	for _, e := range books {
 		if e.Verdict == shop.Taken && e.Effect == shop.Ship {
@@ -128,7 +131,8 @@ func audit(books []shop.Entry, first, last int, from, to time.Duration) (c Count
 	}
 	for n := first; n <= last; n++ {
 		id := strconv.Itoa(n)
-		charged, shipped := ledger.Charged[id], ledger.Shipped[id]
+		charged := ledger.Charged[id]
+		shipped := ledger.Shipped[id]
 		switch copies := max(charged, shipped); {
 		case charged == 0 || shipped == 0:
 			c.Lost++

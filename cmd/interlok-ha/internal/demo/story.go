@@ -56,7 +56,9 @@ func (p *play) viewed(i *instance, e admin.Event) {
 	switch e.Type {
 	case admin.EventPromoted:
 		p.reigns++
-		p.lastPromotion.name, p.lastPromotion.epoch, p.lastPromotion.at = i.name, e.Epoch, boottime.Now()
+		p.lastPromotion.name = i.name
+		p.lastPromotion.epoch = e.Epoch
+		p.lastPromotion.at = boottime.Now()
 		after := ""
 		if p.outage.at > 0 {
 			after = fmt.Sprintf(", %s after %s", seconds(p.lastPromotion.at-p.outage.at), p.outage.name)

@@ -80,7 +80,10 @@ func (w *world) run(ctx context.Context, pace, latency time.Duration) {
 // holdShipment withholds the sink's answer to the next shipment until the returned function is called.
 func (w *world) holdShipment() (release func()) {
 	c := make(chan struct{})
-	w.change(func() { w.release, w.held = c, nil })
+	w.change(func() {
+		w.release = c
+		w.held = nil
+	})
 	return func() { close(c) }
 }
 
@@ -89,7 +92,9 @@ func (w *world) wrote(write shop.Write) {
 	var release chan struct{}
 	w.change(func() {
 		if w.release != nil && write.Effect == shop.Ship {
-			release, w.release, w.held = w.release, nil, &write
+			release = w.release
+			w.release = nil
+			w.held = &write
 		}
 	})
 	if release != nil {
