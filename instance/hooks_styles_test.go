@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -61,7 +62,7 @@ func (m *hooksMember) begin(id string, s style, once bool) (modelAttempt, error)
 
 // postedAttempt reports its steps without the field fence.
 type postedAttempt struct {
-	steps        admin.Steps
+	steps        adminserver.Steps
 	id, producer string
 }
 

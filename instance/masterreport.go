@@ -139,7 +139,7 @@ type cachesAPI struct {
 	node *Node
 }
 
-// Stats implements [admin.Caches].
+// Stats implements [adminserver.Caches].
 func (c cachesAPI) Stats() admin.CacheStats {
 	s := c.API.Stats()
 	if s.Role == admin.RoleMaster {

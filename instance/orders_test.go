@@ -10,6 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/cacheapi"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
 )
 
 // A slave that is asked to pass an order on says at once what the master would:
@@ -39,19 +40,19 @@ func TestSwitchoverToNobody(t *testing.T) {
 // would only switch an operation off.
 var (
 	_ interface {
-		admin.Node
+		adminserver.Node
 		AcknowledgeAll(context.Context) ([]string, error)
 		AcknowledgeMessages(context.Context, []string) ([]string, string, error)
 		CancelSwitchover(context.Context) error
 		DrainBy(context.Context, bool, time.Time) error
-		admin.Forgetter
-		admin.Historian
-		admin.Waiter
+		adminserver.Forgetter
+		adminserver.Historian
+		adminserver.Waiter
 	} = api{}
 	_ interface {
-		admin.Caches
-		admin.Comparer
-		admin.Exporter
+		adminserver.Caches
+		adminserver.Comparer
+		adminserver.Exporter
 	} = cacheapi.API{}
 )
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
@@ -62,7 +63,8 @@ func TestRunPositions(t *testing.T) {
 		time.Sleep(10 * time.Millisecond)
 	}
 
-	verified, err := client.CacheVerify(ctx, admin.DefaultCache)
+	var verified cache.Comparison
+	err := client.CacheVerify(ctx, admin.DefaultCache, &verified)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -34,7 +35,7 @@ type fakeEntry struct {
 	orphan   *admin.Orphan
 }
 
-var _ admin.Caches = (*fakeCache)(nil)
+var _ adminserver.Caches = (*fakeCache)(nil)
 
 // newFakeCache makes a cache: kind is master, slave, cut, alone, nocopy, differs or steps.
 func newFakeCache(kind string) (*fakeCache, error) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -32,7 +33,7 @@ func doctorsMachine(t *testing.T, words ...string) (environ []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server, err := admin.New(admin.Config{Node: node, SocketPath: path})
+	server, err := adminserver.New(adminserver.Config{Node: node, SocketPath: path})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
 	"github.com/interlok-ha/interlok-ha/test/leaks"
 	"github.com/interlok-ha/interlok-ha/test/system"
 	"github.com/rogpeppe/go-internal/testscript"
@@ -36,7 +37,7 @@ func TestMain(m *testing.M) {
 			defer stop()
 			n, path, err := newFake((&app{environ: os.Environ()}).socketRoot(""), os.Args[1:])
 			if err == nil {
-				s, newErr := admin.New(admin.Config{Node: n, Caches: n.cache, SocketPath: path})
+				s, newErr := adminserver.New(adminserver.Config{Node: n, Caches: n.cache, SocketPath: path})
 				if err = newErr; err == nil {
 					go n.live(ctx)
 					err = s.Run(ctx)
@@ -138,7 +139,7 @@ func startFake(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	n, path, err := newFake(filepath.Join(ts.Getenv("XDG_RUNTIME_DIR"), "interlok-ha"), args)
 	ts.Check(err)
-	s, err := admin.New(admin.Config{Node: n, Caches: n.cache, SocketPath: path})
+	s, err := adminserver.New(adminserver.Config{Node: n, Caches: n.cache, SocketPath: path})
 	ts.Check(err)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
@@ -176,7 +177,7 @@ type fake struct {
 	fail   error
 	then   []string // events after the present state; then the stream ends
 	feed   *admin.Feed
-	cache  admin.Caches // nil: none
+	cache  adminserver.Caches // nil: none
 
 	mu     sync.Mutex // guards orders
 	orders []string
@@ -184,7 +185,7 @@ type fake struct {
 	drained atomic.Bool
 }
 
-var _ admin.Node = (*fake)(nil)
+var _ adminserver.Node = (*fake)(nil)
 
 func newFake(root string, args []string) (*fake, string, error) {
 	cluster, name, ok := strings.Cut(args[0], "/")

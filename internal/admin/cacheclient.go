@@ -12,8 +12,6 @@ import (
 	"reflect"
 	"strconv"
 	"time"
-
-	"github.com/interlok-ha/interlok-ha/cache"
 )
 
 // withQuery appends a query string to path. params holds alternating names and values. Parameters with a zero
@@ -30,7 +28,7 @@ func withQuery(path string, params ...any) string {
 
 // requestPath returns path with q and the optional cache name appended as query parameters.
 func (q CacheQuery) requestPath(path, cache string) string {
-	after, encoding := encodeKey(q.After)
+	after, encoding := EncodeKey(q.After)
 	return withQuery(path,
 		"cache", cache,
 		"after", after,
@@ -39,7 +37,7 @@ func (q CacheQuery) requestPath(path, cache string) string {
 		"state", q.State,
 		"workflow", q.Workflow,
 		"orphans", q.Orphans,
-		"limit", min(max(q.Limit, 0), maxPage),
+		"limit", min(max(q.Limit, 0), MaxPage),
 		"olderMs", max(q.OlderMs, 0),
 		"lastMs", max(q.LastMs, 0),
 		"prefix", q.Prefix,
@@ -88,17 +86,21 @@ func (c *Client) CacheImport(
 	ctx context.Context, name string, lines []byte, timeout time.Duration,
 ) (written int, err error) {
 	path := withQuery("/v1/cache", "cache", name, "timeoutMs", timeoutMs(timeout))
-	answer, err := call[imported](ctx, c, http.MethodPost, path, lines)
+	answer, err := call[Imported](ctx, c, http.MethodPost, path, lines)
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Taken, err
 	}
 	return answer.Written, err
 }
 
-// CacheVerify makes the instance compare the copies of a cache on all instances, and returns the
-// result.
-func (c *Client) CacheVerify(ctx context.Context, name string) (cache.Comparison, error) {
-	return call[cache.Comparison](ctx, c, http.MethodGet, entryPath(name, "digest")+"?copies=1", nil)
+// CacheVerify makes the instance compare the copies of a cache on all instances, and decodes the answer into result,
+// which is a *cache.Comparison. This package does not name that type, because package flow must not link the cache.
+func (c *Client) CacheVerify(ctx context.Context, name string, result any) error {
+	answer, err := call[json.RawMessage](ctx, c, http.MethodGet, entryPath(name, "digest")+"?copies=1", nil)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(answer, result)
 }
 
 // CacheGet returns one entry with its value. If orphan is true, it returns the newest orphan of the key
@@ -114,7 +116,7 @@ func (c *Client) CacheGet(ctx context.Context, cache, key string, orphan bool) (
 func (c *Client) CachePut(
 	ctx context.Context, cache, key string, value []byte, inFlight bool, timeout time.Duration,
 ) error {
-	_, err := callEntry[written](ctx, c, http.MethodPut, cache, key, value,
+	_, err := callEntry[Written](ctx, c, http.MethodPut, cache, key, value,
 		"inFlight", inFlight, "timeoutMs", timeoutMs(timeout))
 	return err
 }
@@ -122,7 +124,7 @@ func (c *Client) CachePut(
 // CacheRemove removes an entry. If orphan is true, it keeps the entry, and removes the orphans of the key:
 // entries that deposed masters wrote but did not replicate. Only the master accepts this.
 func (c *Client) CacheRemove(ctx context.Context, cache, key string, orphan bool, timeout time.Duration) error {
-	_, err := callEntry[written](ctx, c, http.MethodDelete, cache, key, nil,
+	_, err := callEntry[Written](ctx, c, http.MethodDelete, cache, key, nil,
 		"orphan", orphan, "timeoutMs", timeoutMs(timeout))
 	return err
 }
@@ -132,7 +134,7 @@ func callEntry[T any](
 	ctx context.Context, c *Client, method, cache, key string, value []byte, params ...any,
 ) (answer T, err error) {
 	if key == "" { // with an empty key the path would mean the whole cache
-		return answer, usage("the key is empty", "")
+		return answer, Usage("the key is empty", "")
 	}
 	return call[T](ctx, c, method, withQuery(entryPath(cache, key), params...), value)
 }
@@ -148,7 +150,7 @@ func Pages(q CacheQuery, ask func(CacheQuery) (CachePage, error)) iter.Seq2[Cach
 			}
 
 			q.Order = p.Order
-			if q.After, err = decodeKey(p.Next, p.NextEncoding); err != nil {
+			if q.After, err = DecodeKey(p.Next, p.NextEncoding); err != nil {
 				yield(CachePage{}, fmt.Errorf("cannot decode the key of the next page: %w", err))
 				return
 			}

@@ -146,7 +146,7 @@ type Orphan struct {
 // because they cannot be derived from the parameters.
 func DescribeEntry(key string, value []byte, inFlight bool) CacheEntry {
 	e := CacheEntry{Size: len(value), InFlight: inFlight}
-	e.Key, e.KeyEncoding = encodeKey(key)
+	e.Key, e.KeyEncoding = EncodeKey(key)
 
 	if m, err := mirror.Unmarshal(value); err == nil {
 		e.State = m.State.String()
@@ -183,7 +183,7 @@ func DescribeEntry(key string, value []byte, inFlight bool) CacheEntry {
 }
 
 // RawKey returns the key as it is in the cache, without encoding.
-func (e CacheEntry) RawKey() (string, error) { return decodeKey(e.Key, e.KeyEncoding) }
+func (e CacheEntry) RawKey() (string, error) { return DecodeKey(e.Key, e.KeyEncoding) }
 
 // CachePage is one page of the entries of a cache.
 type CachePage struct {
@@ -262,7 +262,7 @@ func DescribeItem(cache string, e CacheEntry, value []byte) CacheItem {
 
 // RawValue returns the value as it is in the cache, without encoding.
 func (i CacheItem) RawValue() ([]byte, error) {
-	v, err := decodeKey(i.Value, i.Encoding)
+	v, err := DecodeKey(i.Value, i.Encoding)
 	return []byte(v), err
 }
 
@@ -324,14 +324,15 @@ func DescribeChange(cache string, seq uint64, op, key string, value []byte, inFl
 	}
 }
 
-const inBase64 = "base64"
+// InBase64 is the name of the encoding of keys and values that are not text.
+const InBase64 = "base64"
 
-// encodeKey returns the key itself if it is UTF-8, and otherwise its base64 encoding.
-func encodeKey(key string) (text, encoding string) {
+// EncodeKey returns the key itself if it is UTF-8, and otherwise its base64 encoding.
+func EncodeKey(key string) (text, encoding string) {
 	if utf8.ValidString(key) {
 		return key, ""
 	}
-	return base64.StdEncoding.EncodeToString([]byte(key)), inBase64
+	return base64.StdEncoding.EncodeToString([]byte(key)), InBase64
 }
 
 // encodeValue returns the value itself if it is UTF-8 with only printable characters and white space, and
@@ -344,20 +345,20 @@ func encodeValue(v []byte) (text, encoding string) {
 	if utf8.Valid(v) && !bytes.ContainsFunc(v, unprintable) {
 		return string(v), ""
 	}
-	return base64.StdEncoding.EncodeToString(v), inBase64
+	return base64.StdEncoding.EncodeToString(v), InBase64
 }
 
-// decodeKey returns the raw bytes of a key or a value, whose encoding is "base64" or empty.
-func decodeKey(text, encoding string) (string, error) {
+// DecodeKey returns the raw bytes of a key or a value, whose encoding is "base64" or empty.
+func DecodeKey(text, encoding string) (string, error) {
 	switch encoding {
 	case "":
 		return text, nil
-	case inBase64:
+	case InBase64:
 		b, err := base64.StdEncoding.DecodeString(text)
 		if err != nil {
-			return "", usage(fmt.Sprintf("%.64q is no base64: %v", text, err), "")
+			return "", Usage(fmt.Sprintf("%.64q is no base64: %v", text, err), "")
 		}
 		return string(b), nil
 	}
-	return "", usage(fmt.Sprintf("the encoding %q is not known", encoding), "leave it out, or write base64")
+	return "", Usage(fmt.Sprintf("the encoding %q is not known", encoding), "leave it out, or write base64")
 }

@@ -41,16 +41,3 @@ func withID(ids map[string][]string, effect ledger.Effect) map[string][]string {
 	}
 	return ids
 }
-
-// effectIDBytes returns the size of the ids of effects, with their names.
-func (e *CacheEntry) effectIDBytes() (bytes int) {
-	for _, list := range []map[string][]string{e.PublishedIDs, e.DoubtIDs} {
-		for name, ids := range list {
-			bytes += len(name)
-			for _, id := range ids {
-				bytes += len(id)
-			}
-		}
-	}
-	return bytes
-}

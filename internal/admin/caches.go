@@ -1,13 +1,9 @@
 package admin
 
 import (
-	"bytes"
 	"cmp"
-	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/mirror"
@@ -16,45 +12,6 @@ import (
 // DefaultCache is the name of the default cache. If no cache has this name, the first one is the
 // default.
 const DefaultCache = "FAILOVER_CACHE"
-
-// Caches are the named caches behind the API. All methods may be called from several goroutines at
-// once. Their errors have a kind, which determines the HTTP status.
-type Caches interface {
-	// Stats returns the state of the caches, and of their replication. It does not block.
-	Stats() CacheStats
-	// List returns the entries that match q, sorted by key unless q.Order is set. The error has KindUnknown
-	// if there is no such cache.
-	List(cache string, q CacheQuery) ([]CacheEntry, error)
-	// Get returns one entry and its value. If orphan is true, it returns the newest entry that a deposed
-	// master wrote under the key but did not replicate. The error has KindUnknown if there is no such cache
-	// or key.
-	Get(cache, key string, orphan bool) (CacheEntry, []byte, error)
-	// Watch passes every future change of the cache to the callback. It returns when ctx ends, the callback
-	// returns false or falls too far behind, or the instance stops.
-	Watch(ctx context.Context, cache string, each func([]CacheChange) bool) error
-	// Put writes an entry. An entry that is in flight is not evicted and does not expire. The error has
-	// KindNotMaster, KindTooLarge, KindTimeout, or KindFull if the cache had no free space until ctx ended.
-	Put(ctx context.Context, cache, key string, value []byte, inFlight bool) error
-	// Remove removes an entry. The error has KindNotMaster, or KindUnknown if there is no such cache or
-	// key.
-	Remove(ctx context.Context, cache, key string) error
-	// DropOrphans removes the orphans of a key: entries that deposed masters wrote but did not replicate. The
-	// error has KindNotMaster, or KindUnknown if there is no such cache or key.
-	DropOrphans(ctx context.Context, cache, key string) error
-}
-
-// Comparer is implemented by [Caches] that can compare their copies with those of the other instances.
-type Comparer interface {
-	// Compare compares all copies of a cache. The error has KindUnknown if there is no such cache.
-	Compare(ctx context.Context, name string) (*cache.Comparison, error)
-}
-
-// Exporter is implemented by [Caches] that can return all entries with their values.
-type Exporter interface {
-	// Export calls the callback for every entry, and stops if it returns false. If the cache does not exist,
-	// Export returns an error of KindUnknown.
-	Export(name string, each func(*cache.Entry) bool) error
-}
 
 // CacheLine is one entry of an export.
 type CacheLine struct {
@@ -72,33 +29,11 @@ type CacheLine struct {
 // NewCacheLine converts an entry of the named cache to the export format.
 func NewCacheLine(name string, e *cache.Entry) CacheLine {
 	l := CacheLine{Cache: name, InFlight: e.InFlight}
-	l.Key, l.KeyEncoding = encodeKey(e.Key)
+	l.Key, l.KeyEncoding = EncodeKey(e.Key)
 	value, encoding := encodeValue(e.Value)
 	l.Value = &value
 	l.Encoding = encoding
 	return l
-}
-
-// parse decodes a line of an export, and returns the raw key and value.
-func (l *CacheLine) parse(b []byte) (key string, value []byte, err error) {
-	if bytes.HasPrefix(bytes.TrimSpace(b), []byte("[")) {
-		return "", nil, usage("not an entry of an export: a JSON array begins here",
-			"an export has one object on each line; jq -c '.[]' converts an array to that")
-	}
-
-	if err := json.Unmarshal(bytes.TrimSpace(b), l); err != nil {
-		return "", nil, usage(fmt.Sprintf("not an entry of an export: %v", err), "")
-	}
-	hasAllFields := l.Cache != "" && l.Key != "" && l.Value != nil
-	if !utf8.Valid(b) || !hasAllFields {
-		return "", nil, usage("not an entry of an export: it needs cache, key and value, in UTF-8", "")
-	}
-
-	if key, err = decodeKey(l.Key, l.KeyEncoding); err != nil {
-		return "", nil, err
-	}
-	text, err := decodeKey(*l.Value, l.Encoding)
-	return key, []byte(text), err
 }
 
 // CacheQuery selects entries of a cache.
@@ -209,7 +144,7 @@ func (s CacheStats) Named(name string) (NamedCache, error) {
 
 	switch {
 	case len(names) == 0:
-		return NamedCache{}, noCache()
+		return NamedCache{}, NoCache()
 	case name == "":
 		return s.Caches[0], nil
 	}
@@ -220,7 +155,8 @@ func (s CacheStats) Named(name string) (NamedCache, error) {
 	}
 }
 
-func noCache() error {
+// NoCache returns the error of an instance that has no cache.
+func NoCache() error {
 	return &Error{Kind: KindUnknown, Detail: "this instance keeps no cache"}
 }
 

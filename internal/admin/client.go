@@ -69,11 +69,11 @@ func (c *Client) Status(ctx context.Context) (Status, error) {
 // waits until the old master receives the new master's heartbeat, and returns the new master's name. A zero
 // timeout selects the instance's default.
 func (c *Client) Switchover(ctx context.Context, to string, timeout time.Duration) (master string, err error) {
-	body := switchoverBody{To: &to, TimeoutMs: timeoutMs(timeout)}
+	body := SwitchoverBody{To: &to, TimeoutMs: timeoutMs(timeout)}
 	if to == "" {
 		body.To = nil
 	}
-	answer, err := call[switchoverAnswer](ctx, c, http.MethodPost, "/v1/switchover", body)
+	answer, err := call[SwitchoverAnswer](ctx, c, http.MethodPost, "/v1/switchover", body)
 	return answer.Master, err
 }
 
@@ -94,14 +94,14 @@ func (c *Client) Resume(ctx context.Context) (Status, error) {
 // Promote makes the instance claim mastership. With force it does so even without the votes of a
 // majority.
 func (c *Client) Promote(ctx context.Context, force bool) (Status, error) {
-	return call[Status](ctx, c, http.MethodPost, "/v1/promote", promoteBody{Force: force})
+	return call[Status](ctx, c, http.MethodPost, "/v1/promote", PromoteBody{Force: force})
 }
 
 // Maintenance suspends takeovers in the whole cluster for the given duration. Zero ends the suspension.
 func (c *Client) Maintenance(ctx context.Context, d time.Duration) (Status, error) {
-	body := maintenanceBody{}
+	body := MaintenanceBody{}
 	if d > 0 {
-		body = maintenanceBody{On: true, For: d.String()}
+		body = MaintenanceBody{On: true, For: d.String()}
 	}
 	return call[Status](ctx, c, http.MethodPost, "/v1/maintenance", body)
 }
@@ -109,7 +109,7 @@ func (c *Client) Maintenance(ctx context.Context, d time.Duration) (Status, erro
 // Forget removes the named instance from the voters if its heartbeats have stopped. If several instances have
 // that name, this applies to each. Call it only for an instance that will not return.
 func (c *Client) Forget(ctx context.Context, name string) (Status, error) {
-	return call[Status](ctx, c, http.MethodPost, "/v1/forget", forgetBody{name})
+	return call[Status](ctx, c, http.MethodPost, "/v1/forget", ForgetBody{name})
 }
 
 // Wait blocks until the instance becomes master, and returns the environment variables for the new term. It
@@ -235,5 +235,5 @@ func (c *Client) noResponseError(err error) error {
 		return &Error{Kind: KindNotReached, Detail: fmt.Sprintf("no answer in time from %s on %s", c.name(), c.path),
 			Mend: "check whether its process is stopped (kill -CONT lets it continue), or the machine overloaded; the request may still be carried out", Err: err}
 	}
-	return &Error{Kind: KindNotReached, Detail: fmt.Sprintf("no instance answers on %s: %v", c.path, cause(err)), Err: err}
+	return &Error{Kind: KindNotReached, Detail: fmt.Sprintf("no instance answers on %s: %v", c.path, Cause(err)), Err: err}
 }

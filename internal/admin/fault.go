@@ -3,9 +3,6 @@ package admin
 import (
 	"context"
 	"errors"
-	"net/http"
-
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
 // Kind is the kind of an error. It determines the HTTP status and the exit code of the command line.
@@ -38,32 +35,6 @@ const (
 	KindRunning      Kind = "already-served" // another process answers on the socket
 )
 
-var kinds = map[Kind]struct {
-	status int
-	title  string
-}{
-	KindUsage:        {http.StatusBadRequest, "the request makes no sense"},
-	KindUnauthorized: {http.StatusUnauthorized, "no token, or a wrong one"},
-	KindForbidden:    {http.StatusForbidden, "not allowed"},
-	KindUnknown:      {http.StatusNotFound, "not found"},
-	KindMethod:       {http.StatusMethodNotAllowed, "method not allowed"},
-	KindTooLarge:     {http.StatusRequestEntityTooLarge, "the body is too large"},
-	KindSlow:         {http.StatusRequestTimeout, "the body is too slow"},
-	KindMisdirected:  {http.StatusMisdirectedRequest, "not this instance's name"},
-	KindRefused:      {http.StatusConflict, "refused in this state"},
-	KindDuplicate:    {http.StatusConflict, "under way or done"},
-	KindNotMaster:    {http.StatusConflict, "not the master"},
-	KindIneligible:   {http.StatusConflict, "may not become master"},
-	KindTimeout:      {http.StatusGatewayTimeout, "not done in time"},
-	KindFull:         {http.StatusServiceUnavailable, "no room now"},
-	KindBusy:         {http.StatusTooManyRequests, "too much at once"},
-	KindNoReplica:    {http.StatusServiceUnavailable, "no slave confirms it"},
-	KindUnavailable:  {http.StatusServiceUnavailable, "the instance is stopping"},
-	KindInternal:     {http.StatusInternalServerError, "internal error"},
-
-	flowapi.KindDiffers: {http.StatusConflict, "the run has another input"},
-}
-
 // Error is an API error with a kind, a description and optional advice on how to fix it.
 type Error struct {
 	Kind Kind
@@ -86,14 +57,6 @@ func (e *Error) Error() string { return e.Detail }
 
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
-
-// partialError is the error of a batch request that failed after its first n items were accepted.
-type partialError struct {
-	error
-	n int
-}
-
-func (p partialError) Unwrap() error { return p.error }
 
 // KindOf returns the kind of err, or "" if err is nil. An error without a kind has KindTimeout if a deadline
 // has passed, and otherwise KindInternal.
@@ -131,21 +94,5 @@ type Problem struct {
 	State string `json:"state,omitempty"`
 }
 
-// problemOf returns err as a Problem.
-func problemOf(err error) Problem {
-	p := Problem{Kind: KindOf(err), Detail: err.Error()}
-	if e, ok := errors.AsType[*Error](err); ok {
-		p.Mend, p.State = e.Mend, e.State
-	}
-	if e, ok := errors.AsType[partialError](err); ok {
-		p.Taken = &e.n
-	}
-	k, ok := kinds[p.Kind]
-	if !ok {
-		p.Kind = KindInternal
-		k = kinds[KindInternal]
-	}
-	p.Status, p.Title = k.status, k.title
-	p.Type = "urn:interlok-ha:problem:" + string(p.Kind)
-	return p
-}
+// Usage returns an error of KindUsage.
+func Usage(detail, mend string) error { return &Error{Kind: KindUsage, Detail: detail, Mend: mend} }

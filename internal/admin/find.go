@@ -99,7 +99,7 @@ const fresh = 2 * time.Second
 // checkAlive reports whether an instance listens on the socket at path. As a side effect, it removes the
 // socket file if the instance is certainly dead.
 func checkAlive(path string) bool {
-	alive, err := answers(path)
+	alive, err := IsListening(path)
 	if err != nil || alive {
 		return alive
 	}

@@ -30,7 +30,7 @@ func NewFlowClient(path string) *FlowClient {
 			return new(net.Dialer).DialContext(ctx, "unix", path)
 		},
 		MaxIdleConnsPerHost: 64,
-		IdleConnTimeout:     idleTimeout / 2,
+		IdleConnTimeout:     IdleTimeout / 2,
 	}}}
 }
 
@@ -39,42 +39,42 @@ func (c *FlowClient) CloseIdleConnections() { c.http.CloseIdleConnections() }
 
 // Start stores a run unless it exists, and returns once it is committed.
 func (c *FlowClient) Start(ctx context.Context, r flowapi.Run) error {
-	return c.post(ctx, flowStart+"?timeoutMs=30000", r, func(d *json.Decoder) error { return d.Decode(&r) })
+	return c.post(ctx, FlowStart+"?timeoutMs=30000", r, func(d *json.Decoder) error { return d.Decode(&r) })
 }
 
 // Send stores a signal, and returns once it is committed.
 func (c *FlowClient) Send(ctx context.Context, s flowapi.Signal) error {
-	return c.post(ctx, flowSend+"?timeoutMs=30000", s, func(d *json.Decoder) error { return d.Decode(&s) })
+	return c.post(ctx, FlowSend+"?timeoutMs=30000", s, func(d *json.Decoder) error { return d.Decode(&s) })
 }
 
 // Wait returns the state of a run once it has ended, or after some seconds.
 func (c *FlowClient) Wait(ctx context.Context, r flowapi.Run) (o flowapi.Outcome, err error) {
-	err = c.post(ctx, flowWait, r, func(d *json.Decoder) error { return d.Decode(&o) })
+	err = c.post(ctx, FlowWait, r, func(d *json.Decoder) error { return d.Decode(&o) })
 	return o, err
 }
 
 // State returns a run with its completed steps.
 func (c *FlowClient) State(ctx context.Context, r flowapi.Run) (s flowapi.RunState, err error) {
-	err = c.post(ctx, flowState, r, func(d *json.Decoder) error { return d.Decode(&s) })
+	err = c.post(ctx, FlowState, r, func(d *json.Decoder) error { return d.Decode(&s) })
 	return s, err
 }
 
 // List returns the runs that match q.
 func (c *FlowClient) List(ctx context.Context, q flowapi.RunQuery) (l flowapi.RunList, err error) {
-	err = c.post(ctx, flowList+"?timeoutMs=30000", q, func(d *json.Decoder) error { return d.Decode(&l) })
+	err = c.post(ctx, FlowList+"?timeoutMs=30000", q, func(d *json.Decoder) error { return d.Decode(&l) })
 	return l, err
 }
 
 // CancelOnce cancels a run, and returns once that is committed. It can be repeated.
 func (c *FlowClient) CancelOnce(ctx context.Context, r flowapi.Run) (a flowapi.Cancellation, err error) {
-	err = c.post(ctx, flowCancel+"?timeoutMs=30000", r, func(d *json.Decoder) error { return d.Decode(&a) })
+	err = c.post(ctx, FlowCancel+"?timeoutMs=30000", r, func(d *json.Decoder) error { return d.Decode(&a) })
 	return a, err
 }
 
 // Report records the progress of an attempt. It repeats the request until the instance answers or ctx ends.
 func (c *FlowClient) Report(ctx context.Context, r flowapi.Report) (a flowapi.Answer, err error) {
 	for {
-		err = c.post(ctx, flowReport, r, func(d *json.Decoder) error { return d.Decode(&a) })
+		err = c.post(ctx, FlowReport, r, func(d *json.Decoder) error { return d.Decode(&a) })
 		if KindOf(err) != KindNotReached || !retryPause(ctx) {
 			return a, err
 		}
@@ -83,7 +83,7 @@ func (c *FlowClient) Report(ctx context.Context, r flowapi.Report) (a flowapi.An
 
 // Work calls send for each task, until ctx or the term ends.
 func (c *FlowClient) Work(ctx context.Context, w flowapi.Work, send func(flowapi.Task) error) error {
-	return c.post(ctx, flowWork, w, func(d *json.Decoder) error {
+	return c.post(ctx, FlowWork, w, func(d *json.Decoder) error {
 		for {
 			var t flowapi.Task
 			if err := d.Decode(&t); errors.Is(err, io.EOF) {
@@ -125,13 +125,10 @@ func (c *FlowClient) post(ctx context.Context, path string, body any, read func(
 	}
 }
 
-// flowUserAgent identifies the requests of a FlowClient.
-const flowUserAgent = "interlok-ha-flow"
-
 // flowHeader returns the header of the request with this body.
 func flowHeader(body any) http.Header {
 	header := http.Header{}
-	header.Set("User-Agent", flowUserAgent)
+	header.Set("User-Agent", FlowUserAgent)
 
 	if run, ok := body.(flowapi.Run); ok && run.Compare {
 		header.Set(flowapi.CompareHeader, flowapi.CompareInput)
@@ -176,7 +173,7 @@ func (c *FlowClient) postOnce(
 }
 
 func (c *FlowClient) notReached(err error) error {
-	return &Error{Kind: KindNotReached, Detail: fmt.Sprintf("no answer on %s: %v", c.path, cause(err)), Err: err}
+	return &Error{Kind: KindNotReached, Detail: fmt.Sprintf("no answer on %s: %v", c.path, Cause(err)), Err: err}
 }
 
 // flowError decodes the error in the body of a response.

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -10,22 +9,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
-
-// Messages lists, shows and changes the messages that hooks report, and the runs of workflows. It is safe for
-// concurrent use, and its errors have a [Kind].
-type Messages interface {
-	// List returns the q.Limit messages that match q and were changed last.
-	List(ctx context.Context, q MessageQuery) MessagePage
-	// Walk calls visit for each message that matches q, in no order and without a limit, until visit returns false.
-	Walk(ctx context.Context, q MessageQuery, visit func(Message) bool)
-	// Show returns all that is known of a message. A brief answer has previews in place of values, and omits the
-	// middle of a long timeline.
-	Show(ctx context.Context, of MessageRef, brief bool) (MessageDetail, error)
-	// Retry resumes a run that has failed, was given up or was cancelled.
-	Retry(ctx context.Context, of MessageRef) (Message, error)
-	// Cancel ends a message that is in flight.
-	Cancel(ctx context.Context, of MessageRef) (Message, error)
-}
 
 // The states of a message. Only the run of a workflow is running or given up, and then it is in flight too.
 const (
@@ -171,8 +154,8 @@ type Message struct {
 
 // SetID sets ID, Key and IDEncoding.
 func (m *Message) SetID(id, key string) {
-	m.ID, m.IDEncoding = encodeKey(id)
-	m.Key, _ = encodeKey(key)
+	m.ID, m.IDEncoding = EncodeKey(id)
+	m.Key, _ = EncodeKey(key)
 }
 
 // SortMessages sorts messages by their last change, the newest first.

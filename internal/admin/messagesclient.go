@@ -20,7 +20,7 @@ func (c *Client) Messages(ctx context.Context, q MessageQuery) (MessagePage, err
 // WalkMessages is like [Client.Messages], but passes the messages to visit, and keeps none. visit must not block,
 // because the instance disconnects a slow reader.
 func (c *Client) WalkMessages(ctx context.Context, q MessageQuery, visit func(Message)) (p MessagePage, err error) {
-	first := q.requestPath(messagesPath, "limit", min(q.Limit, maxMessages))
+	first := q.requestPath(MessagesPath, "limit", min(q.Limit, MaxMessages))
 	err = c.readMessages(ctx, first, func(d *json.Decoder) error { return d.Decode(&p) })
 	if err != nil {
 		return p, err
@@ -36,7 +36,7 @@ func (c *Client) WalkMessages(ctx context.Context, q MessageQuery, visit func(Me
 	}
 
 	// One page is too short for the limit, so fetch the messages as a stream.
-	n, err := c.streamMessages(ctx, q.requestPath(messagesAll, "newest", q.Limit), visit)
+	n, err := c.streamMessages(ctx, q.requestPath(MessagesAll, "newest", q.Limit), visit)
 	if p.Matches <= q.Limit { // the stream is newer than the first page, and has all matches
 		p.Matches = n
 	}
@@ -72,10 +72,10 @@ func (c *Client) streamMessages(ctx context.Context, path string, visit func(Mes
 	return n, err
 }
 
-// Message returns all that is known of a message; see [Messages].
+// Message returns all that is known of a message; see [adminserver.Messages].
 func (c *Client) Message(ctx context.Context, of MessageRef, brief bool) (m MessageDetail, err error) {
-	id, encoding := encodeKey(of.ID)
-	path := withQuery(messagesShow, "id", id, "idEncoding", encoding, "workflow", of.Workflow, "brief", brief)
+	id, encoding := EncodeKey(of.ID)
+	path := withQuery(MessagesShow, "id", id, "idEncoding", encoding, "workflow", of.Workflow, "brief", brief)
 	err = c.readMessages(ctx, path, func(d *json.Decoder) error { return d.Decode(&m) })
 	return m, err
 }
@@ -84,16 +84,16 @@ func (c *Client) Message(ctx context.Context, of MessageRef, brief bool) (m Mess
 // running, its failed steps are tried again at once. A slave forwards this to the master. A zero timeout selects the
 // instance's default.
 func (c *Client) RetryMessage(ctx context.Context, of MessageRef, timeout time.Duration) (Message, error) {
-	return c.changeMessage(ctx, messagesRetry, of, timeout)
+	return c.changeMessage(ctx, MessagesRetry, of, timeout)
 }
 
 // CancelMessage ends a message that is in flight. A slave forwards this to the master.
 func (c *Client) CancelMessage(ctx context.Context, of MessageRef, timeout time.Duration) (Message, error) {
-	return c.changeMessage(ctx, messagesCancel, of, timeout)
+	return c.changeMessage(ctx, MessagesCancel, of, timeout)
 }
 
 func (c *Client) changeMessage(ctx context.Context, path string, of MessageRef, d time.Duration) (Message, error) {
-	body := messageBody{
+	body := MessageBody{
 		Workflow:  of.Workflow,
 		TimeoutMs: timeoutMs(d),
 		Once:      of.Once,
@@ -101,7 +101,7 @@ func (c *Client) changeMessage(ctx context.Context, path string, of MessageRef, 
 		Now:       of.Now,
 		More:      of.More,
 	}
-	body.ID, body.IDEncoding = encodeKey(of.ID)
+	body.ID, body.IDEncoding = EncodeKey(of.ID)
 	return call[Message](ctx, c, http.MethodPost, path, body)
 }
 

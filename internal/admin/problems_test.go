@@ -42,15 +42,6 @@ func TestProblemsInTheAlerts(t *testing.T) {
 	generated(t, "../../packaging/alerts.yml", "description: >-", indent+"{{- end }}", branches)
 }
 
-// describeProblems returns the description of Status.Problems in openapi.json.
-func describeProblems() string {
-	text := "What is wrong now. More codes may be added.\n"
-	for _, p := range ProblemTable() {
-		text += fmt.Sprintf("\n- `%s`: %s %s", p.Code, p.Meaning, p.Remedy)
-	}
-	return text
-}
-
 // Each constant for a problem has exactly one entry, which says what the problem means and what to do.
 func TestProblemTable(t *testing.T) {
 	source, err := os.ReadFile("problems.go")

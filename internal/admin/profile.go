@@ -45,19 +45,6 @@ type ProfileRow struct {
 	Share float64 `json:"share"`
 }
 
-// profileSource is implemented by a [Node] that times the steps of workflows.
-type profileSource interface {
-	Profile(ctx context.Context) (Profile, error)
-}
-
-func (a *api) profile(_ http.ResponseWriter, r *http.Request) (any, error) {
-	node, ok := a.Node.(profileSource)
-	if !ok {
-		return nil, &Error{Kind: KindUnknown, Detail: "this instance keeps no profile"}
-	}
-	return node.Profile(r.Context())
-}
-
 // Profile returns the times of the master's workflows and steps. A slave fetches them from the master.
 func (c *Client) Profile(ctx context.Context) (Profile, error) {
 	return call[Profile](ctx, c, http.MethodGet, "/v1/profile", nil)

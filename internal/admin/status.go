@@ -246,21 +246,6 @@ type Packets struct {
 	Dropped map[string]uint64 `json:"dropped"`
 }
 
-// withoutNils replaces nil slices and maps with empty ones, so that JSON shows [] and {} instead of null.
-func (s Status) withoutNils() Status {
-	s.Schema = cmp.Or(s.Schema, Schema)
-	s.Peers = append([]Peer{}, s.Peers...)
-	if s.Cache != nil && s.Cache.InSync == nil {
-		s.Cache = new(*s.Cache)
-		s.Cache.InSync = []string{}
-	}
-	if s.Packets != nil && s.Packets.Dropped == nil {
-		s.Packets = new(*s.Packets)
-		s.Packets.Dropped = map[string]uint64{}
-	}
-	return s
-}
-
 // Time is a time that is written to JSON in the format of RFC 3339, in UTC with milliseconds.
 type Time struct{ time.Time }
 
@@ -304,3 +289,11 @@ func (l *List[T]) UnmarshalJSON(text []byte) error {
 	*l = ListOf(items)
 	return err
 }
+
+// UnreadyJob is a code in Instance.Unready. It says that the master's service keeps working until the job of a timer
+// has ended.
+const UnreadyJob = "job"
+
+// UnreadyLacking is a code in Instance.Unready. It says that a candidate lacks a part of the service that the other
+// candidates have.
+const UnreadyLacking = "lacking"

@@ -3,38 +3,11 @@ package admin
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"net/http"
 	"time"
 	"unicode/utf8"
 )
-
-// Limits of POST /v1/steps.
-const (
-	maxStepsBody = 1 << 20 // bytes
-	maxSteps     = 1000    // steps in one request
-)
-
-// Steps records the steps that a workload reports over the API.
-type Steps interface {
-	// Report records steps in order. It waits for the commit of each producer's start, and of the end of each workflow
-	// that has published. A nil error therefore means that those producers may publish, and that those messages may be
-	// acknowledged. Report is safe for concurrent use, but the steps of one message must be reported in order.
-	//
-	// If it fails, the first StepsAnswer.Taken steps are recorded, and the others have to be sent again. The error
-	// has one of these kinds:
-	//
-	//   - KindNotMaster: this instance is not master.
-	//   - KindBusy: the buffer for events is full; try again.
-	//   - KindFull: too many messages are in flight, or one message has too many open steps.
-	//   - KindRefused: the state of the message does not allow the step, for example because it is cancelled.
-	//   - KindDuplicate: the message of a step with Once is already in flight or done, or a Go program has it.
-	//   - KindTooLarge: the payload is too large to be kept.
-	//   - KindNoReplica: too few slaves are in sync for a commit.
-	//   - KindTimeout: the commit had not succeeded when ctx ended.
-	Report(ctx context.Context, steps []Step) (StepsAnswer, error)
-}
 
 // The kinds of a Step.
 const (
@@ -107,7 +80,7 @@ func (s Step) RawPayload() ([]byte, error) {
 	if s.Payload == "" {
 		return nil, nil
 	}
-	p, err := decodeKey(s.Payload, s.PayloadEncoding)
+	p, err := DecodeKey(s.Payload, s.PayloadEncoding)
 	return []byte(p), err
 }
 
@@ -133,39 +106,12 @@ type StepsFence struct {
 	ForMs int64 `json:"forMs"`
 }
 
-func (a *api) report(w http.ResponseWriter, r *http.Request) (any, error) {
-	if a.Steps == nil {
-		return nil, &Error{
-			Kind:   KindUnknown,
-			Detail: "this instance accepts no reports of message processing steps",
-			Mend:   "its hooks are switched off, or it runs without a cache",
-		}
-	}
-
-	timeout, b, err := readWriteRequest(w, r, new(flag.FlagSet), maxStepsBody)
-	if err != nil {
-		return nil, err
-	}
-	steps, err := parseSteps(b)
-	if err != nil {
-		return nil, err
-	}
-
-	ctx, cancel := context.WithTimeout(r.Context(), timeout)
-	defer cancel()
-	answer, err := a.Steps.Report(ctx, steps)
-	if err != nil {
-		err = partialError{err, answer.Taken}
-	}
-	return answer, err
-}
-
 // SetPayload sets the payload, which may contain any bytes.
 func (s *Step) SetPayload(b []byte) {
-	s.Payload, s.PayloadEncoding = encodeKey(string(b))
+	s.Payload, s.PayloadEncoding = EncodeKey(string(b))
 }
 
-// Report sends steps to the instance, which records them in order; see [Steps]. After an error, the answer's
+// Report sends steps to the instance, which records them in order; see [adminserver.Steps]. After an error, the answer's
 // Taken field counts the recorded steps, and the rest may be sent again. timeout limits the wait for
 // commits. Zero selects the instance's default.
 func (c *Client) Report(ctx context.Context, timeout time.Duration, steps ...Step) (StepsAnswer, error) {
@@ -173,7 +119,7 @@ func (c *Client) Report(ctx context.Context, timeout time.Duration, steps ...Ste
 		// Reject invalid UTF-8 here, because encoding/json would replace it without an error.
 		for _, text := range []string{s.ID, s.Step, s.Instance, s.Error, s.Payload} {
 			if !utf8.ValidString(text) {
-				return StepsAnswer{}, usage(fmt.Sprintf("steps[%d]: %.64q is not UTF-8", i, text),
+				return StepsAnswer{}, Usage(fmt.Sprintf("steps[%d]: %.64q is not UTF-8", i, text),
 					"a payload is set with SetPayload")
 			}
 		}

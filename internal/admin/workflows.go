@@ -3,12 +3,8 @@ package admin
 import (
 	"context"
 	"encoding/json"
-	"flag"
-	"net/http"
 	"strconv"
 )
-
-const messagesWorkflows = messagesPath + "/workflows"
 
 // WorkflowList has the workflows that an instance knows, in the order of their names.
 type WorkflowList struct {
@@ -32,29 +28,10 @@ type WorkflowSummary struct {
 	NoProgram bool `json:"noProgram,omitempty"`
 }
 
-// workflowLister is a [Messages] that can count runs. If reuse is true, it may return an earlier count.
-type workflowLister interface {
-	Workflows(ctx context.Context, reuse bool) (WorkflowList, error)
-}
-
-func (a *api) listWorkflows(_ http.ResponseWriter, r *http.Request) (any, error) {
-	var params flag.FlagSet
-	reuse := params.Bool("reuse", false, "")
-	if err := readQuery(r, &params); err != nil {
-		return nil, err
-	}
-
-	lister, ok := a.Messages.(workflowLister)
-	if !ok {
-		return nil, noWorkflows()
-	}
-	return lister.Workflows(r.Context(), *reuse)
-}
-
 // Workflows returns each workflow with the numbers of its runs, and its next due time. With reuse the numbers may be
 // from an earlier count, which is much faster if there are many runs.
 func (c *Client) Workflows(ctx context.Context, reuse bool) (l WorkflowList, err error) {
-	path := messagesWorkflows + "?reuse=" + strconv.FormatBool(reuse)
+	path := MessagesWorkflows + "?reuse=" + strconv.FormatBool(reuse)
 	err = c.readMessages(ctx, path, func(d *json.Decoder) error { return d.Decode(&l) })
 	return l, err
 }

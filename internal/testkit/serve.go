@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
@@ -153,7 +154,7 @@ func (s *server) open(ctx context.Context, cfg Config) (socket string, _ error) 
 	release := func() error { return errors.Join(engine.Close(), os.RemoveAll(dir)) }
 	e := &servedEngine{Engine: engine}
 	socket = filepath.Join(dir, "socket")
-	api, err := admin.New(admin.Config{Node: noNode{}, Flows: e, SocketPath: socket})
+	api, err := adminserver.New(adminserver.Config{Node: noNode{}, Flows: e, SocketPath: socket})
 	if err != nil {
 		return "", errors.Join(err, release())
 	}
@@ -214,6 +215,6 @@ func (e *servedEngine) skip(ms int64) answer {
 }
 
 // noNode is the node of an engine without a cluster. It has an empty status, and supports no operation.
-type noNode struct{ admin.Node }
+type noNode struct{ adminserver.Node }
 
 func (noNode) Status() admin.Status { return admin.Status{} }

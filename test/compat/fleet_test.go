@@ -82,7 +82,8 @@ func (f *fleet) verify(name string) {
 	isDamaged := func(c cache.ComparedCopy) bool { return c.FileFault != "" }
 
 	lab.Wait(f.t, name+": a comparison of all copies", time.Minute, func() bool {
-		got, err := admin.NewClient(f.Socket(name)).CacheVerify(f.t.Context(), cache.DefaultName)
+		var got cache.Comparison
+		err := admin.NewClient(f.Socket(name)).CacheVerify(f.t.Context(), cache.DefaultName, &got)
 		if err != nil || !got.Equal || slices.ContainsFunc(got.Copies, isDamaged) {
 			f.t.Fatalf("the comparison on %s gives %+v and the error %v, want equal and whole copies", name, got, err)
 		}

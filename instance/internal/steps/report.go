@@ -13,7 +13,7 @@ import (
 // payloadDropped is the warning for a payload that is not stored.
 const payloadDropped = "the payload is not stored: set failover.profiler.payload = true, or send none"
 
-// Report records the steps in list, in this order; see [admin.Steps].
+// Report records the steps in list, in this order; see [adminserver.Steps].
 func (t *Tracker) Report(ctx context.Context, list []admin.Step) (a admin.StepsAnswer, err error) {
 	b := batch{tracker: t, list: list, answer: &a}
 	err = b.take(ctx)

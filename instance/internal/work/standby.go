@@ -9,6 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
 	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
@@ -273,7 +274,7 @@ func (w *Command) runOf(pid int) *run {
 // recordedRunOf is like runOf, but does not wait for a helper process that is just being launched.
 func (w *Command) recordedRunOf(pid int) *run {
 	for _, r := range []*run{w.standbyRun.Load(), w.activeRun.Load()} {
-		if r != nil && (pid == admin.CommandPID || r.Runs(pid)) {
+		if r != nil && (pid == adminserver.CommandPID || r.Runs(pid)) {
 			return r
 		}
 	}

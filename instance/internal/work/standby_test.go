@@ -8,6 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
 	"github.com/interlok-ha/interlok-ha/internal/workload"
 )
 
@@ -26,7 +27,7 @@ func (waitingKeeper) Result() workload.Result  { return workload.Result{Cause: w
 // On a busy machine, the first request of a command can arrive before the launch of its keeper has returned.
 func TestCommandIsKnownDuringItsLaunch(t *testing.T) {
 	const own, stranger = 100, 101
-	for _, pid := range []int{own, admin.CommandPID, stranger} {
+	for _, pid := range []int{own, adminserver.CommandPID, stranger} {
 		synctest.Test(t, func(t *testing.T) {
 			s := &config.Settings{Name: "a"}
 			s.Workload.Standby = config.StandbyWarm

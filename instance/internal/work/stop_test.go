@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
 	"github.com/interlok-ha/interlok-ha/internal/workload"
 )
 
@@ -51,7 +52,7 @@ func stubbornCommand(t *testing.T, sets ...string) (*Command, *run) {
 
 func declare(t *testing.T, w *Command, state string) {
 	t.Helper()
-	if err := w.Declare(admin.CommandPID, admin.Declaration{State: state}); err != nil {
+	if err := w.Declare(adminserver.CommandPID, admin.Declaration{State: state}); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -130,7 +130,8 @@ one anew. The cache stays in use meanwhile. Exit code 0: all copies are equal;
 other copies are equal. An instance that was stopped gracefully is not asked.`,
 		PreRun: in.ReserveExitCode1,
 	}, func(cmd *cobra.Command, c *admin.Client, name string, _ admin.CacheStats) error {
-		all, err := c.CacheVerify(cmd.Context(), name)
+		var all cache.Comparison
+		err := c.CacheVerify(cmd.Context(), name, &all)
 		// Each error exits with 3, because 1 would mean that the copies differ.
 		if err != nil {
 			return cli.Exit{Code: cli.ExitNotReached, Err: err}

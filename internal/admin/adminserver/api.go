@@ -1,0 +1,312 @@
+package adminserver
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/admin"
+)
+
+// api answers the HTTP requests to one listener. Each listener has an api of its own with its own limits, so
+// that a flood of requests to one listener does not delay requests to the others.
+type api struct {
+	Config
+	mux *http.ServeMux
+	own func(*admin.Metrics) // adds the metrics of the server itself; may be nil
+
+	streams, workers, waits, lists, slow *semaphore
+}
+
+// route is a pattern of http.ServeMux with its handler. A GET route also answers HEAD requests.
+type route struct {
+	method, path string
+	handler      handler
+}
+
+// handler answers one request. It returns either bytes, or a value to be sent as JSON, or nil if it has
+// already written the answer.
+type handler func(http.ResponseWriter, *http.Request) (answer any, err error)
+
+// newAPI returns an api with the handlers of all routes.
+func newAPI(cfg Config, own func(*admin.Metrics)) *api {
+	a := &api{
+		Config: cfg, mux: http.NewServeMux(), own: own,
+		streams: newSemaphore(maxStreams, admin.KindFull), workers: newSemaphore(maxWorkers, admin.KindFull), waits: newSemaphore(maxWaits, admin.KindBusy), lists: newSemaphore(maxLists, admin.KindBusy), slow: newSemaphore(maxSlow, admin.KindBusy),
+	}
+	methods := map[string][]string{}
+	for _, r := range a.routes() {
+		a.mux.HandleFunc(r.method+" "+r.path, a.answer(r.handler))
+		methods[r.path] = append(methods[r.path], r.method)
+		if r.method == http.MethodGet {
+			methods[r.path] = append(methods[r.path], http.MethodHead)
+		}
+	}
+	delete(methods, digestPath) // another method than GET writes or removes the entry with the key "digest"
+	for path, names := range methods {
+		allow := strings.Join(slices.Sorted(slices.Values(names)), ", ")
+		a.mux.HandleFunc(path, a.answer(func(w http.ResponseWriter, r *http.Request) (any, error) {
+			w.Header().Set("Allow", allow)
+			return nil, &admin.Error{Kind: admin.KindMethod, Detail: fmt.Sprintf("%s does not take %s", r.URL.Path, r.Method), Mend: "use " + allow}
+		}))
+	}
+	a.mux.HandleFunc("/", a.answer(func(_ http.ResponseWriter, r *http.Request) (any, error) {
+		detail := "no such path: " + r.URL.Path
+		return nil, &admin.Error{Kind: admin.KindUnknown, Detail: detail, Mend: "try /v1/status", State: admin.StateUnsupported}
+	}))
+	return a
+}
+
+// answer returns an HTTP handler that sends what h returns. An error is sent as a [admin.Problem].
+func (a *api) answer(h handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		defer func() {
+			if v := recover(); v != nil {
+				a.Log.Error().Interface("panic", v).Str("path", r.URL.Path).Msg("admin request failed")
+				writeProblem(w, &admin.Error{Kind: admin.KindInternal, Detail: "an internal error of interlok-ha; its log has the details"})
+			}
+		}()
+		answer, err := h(w, r)
+		if r.Context().Err() != nil && errors.Is(err, context.Canceled) { // the instance is stopping, or the client has hung up and will not read the answer
+			err = &admin.Error{Kind: admin.KindUnavailable, Detail: "the instance is stopping; the request may have been carried out nevertheless", Err: err}
+		}
+		if b, raw := answer.([]byte); err == nil && raw {
+			writeBytes(w, http.StatusOK, "application/octet-stream", b)
+		} else if err == nil && answer != nil {
+			err = writeJSON(w, http.StatusOK, "application/json", answer)
+		}
+		if err != nil {
+			writeProblem(w, err)
+		}
+	}
+}
+
+// ServeHTTP routes a request. It first escapes the slashes and dots in a cache key, because http.ServeMux
+// would otherwise clean "//" and ".." out of the path.
+func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if err := admitProgram(w, r); err != nil {
+		writeProblem(w, err)
+		return
+	}
+
+	if rest, ok := strings.CutPrefix(r.URL.EscapedPath(), "/v1/cache/"); ok {
+		if name, key, ok := strings.Cut(rest, "/"); ok {
+			u := *r.URL
+			u.RawPath = "/v1/cache/" + name + "/" + strings.NewReplacer("/", "%2F", ".", "%2E").Replace(key)
+			r = r.WithContext(r.Context())
+			r.URL = &u
+		}
+	}
+	a.mux.ServeHTTP(w, r)
+}
+
+const digestPath = "/v1/cache/{cache}/digest"
+
+func (a *api) routes() []route {
+	all := []route{
+		{"GET", "/v1/status", a.status},
+		{"GET", "/v1/events", a.streams.limit(a.events)},
+		{"GET", "/v1/history", a.slow.limit(a.history)},
+		{"GET", "/v1/profile", a.slow.limit(a.profile)},
+		{"GET", "/v1/cache", a.withCache(a.cacheStats)},
+		{"POST", "/v1/cache", a.withCache(a.slow.limit(a.importLines))},
+		{"GET", "/v1/cache/{cache}", a.withCache(a.cache)},
+		{"GET", digestPath, a.digest},
+		{"GET", "/v1/cache/{cache}/{key...}", a.entryHandler(a.cacheGet)},
+		{"PUT", "/v1/cache/{cache}/{key...}", a.waits.limit(a.entryHandler(a.cacheWrite))},
+		{"DELETE", "/v1/cache/{cache}/{key...}", a.waits.limit(a.entryHandler(a.cacheWrite))},
+		{"GET", "/v1/export", a.streams.limit(a.exportAll)},
+		{"GET", "/v1/backup", a.slow.limit(a.backup)},
+		{"GET", "/v1/in-flight", a.withCache(a.inFlight)},
+		{"POST", "/v1/steps", a.withStream(a.waits.limit(a.report))},
+		{"POST", "/v1/switchover", operationHandler(a, a.switchover)},
+		{"POST", admin.CancelHandoverPath, operationHandler(a, a.cancelSwitchover)},
+		{"POST", "/v1/drain", a.drain},
+		{"POST", "/v1/resume", operationHandler(a, func(ctx context.Context, _ struct{}) (any, error) { return a.respond(a.Node.Resume(ctx)) })},
+		{"POST", "/v1/promote", operationHandler(a, func(ctx context.Context, b admin.PromoteBody) (any, error) {
+			return a.respond(a.Node.Promote(ctx, b.Force))
+		})},
+		{"POST", "/v1/maintenance", operationHandler(a, a.maintenance)},
+		{"POST", "/v1/forget", operationHandler(a, a.forget)},
+		{"GET", "/v1/members", a.members},
+		{"POST", "/v1/members/rm", operationHandler(a, a.removeMember)},
+		{"POST", "/v1/fence/confirm", operationHandler(a, a.confirmFence)},
+		{"POST", "/v1/acknowledge", operationHandler(a, a.acknowledge)},
+		{"POST", admin.AcknowledgeMessagesPath, a.waits.limit(operationHandler(a, a.acknowledgeMessages))},
+		{"GET", "/v1/wait", a.workers.limit(a.wait)},
+		{"POST", declarePath, a.declare},
+		{"GET", "/v1/openapi.json", a.openAPI},
+		{"GET", "/metrics", a.sendMetrics},
+		{"GET", "/{$}", a.dashboard},
+		{"GET", "/dashboard.css", a.dashboard},
+		{"GET", "/dashboard.js", a.dashboard},
+		{"GET", "/trace.js", a.dashboard},
+		{"GET", "/messages.js", a.dashboard},
+		{"GET", "/profile.js", a.dashboard},
+	}
+	for path, check := range map[string]func(admin.Status) (probeAnswer, bool){
+		"/healthz": alive, "/readyz": ready, "/slave": isRole(admin.RoleSlave), "/replica": isRole(admin.RoleSlave),
+		"/master": isRole(admin.RoleMaster), "/primary": isRole(admin.RoleMaster), "/leader": isRole(admin.RoleMaster),
+	} { // some load balancers send probes as OPTIONS requests
+		all = append(all, route{"GET", path, a.probe(check)}, route{"OPTIONS", path, a.probe(check)})
+	}
+	return slices.Concat(all, a.flowRoutes(), a.messageRoutes())
+}
+
+func (a *api) status(_ http.ResponseWriter, r *http.Request) (any, error) {
+	return statusWithoutNils(a.statusFor(r)), nil
+}
+
+// operationHandler returns the HTTP handler for an operation such as a switchover. The handler calls carryOut
+// with the decoded request body, and records the operation in the history.
+func operationHandler[T any](a *api, carryOut func(ctx context.Context, body T) (answer any, err error)) handler {
+	return func(w http.ResponseWriter, r *http.Request) (any, error) {
+		var body T
+		if err := readBody(w, r, &body); err != nil {
+			return nil, err
+		}
+		answer, err := carryOut(r.Context(), body)
+		if err == nil || admin.KindOf(err) == admin.KindTimeout { // after a timeout the operation may still be carried out
+			a.recordOrder(r, body)
+		}
+		return answer, err
+	}
+}
+
+// respond returns the instance's current status as the answer to an operation, and passes err through.
+func (a *api) respond(err error) (any, error) { return statusWithoutNils(a.Node.Status()), err }
+
+func (a *api) switchover(ctx context.Context, body admin.SwitchoverBody) (any, error) {
+	to := cmp.Or(body.To, new("")) // an empty name stands for the best successor
+	switch {
+	case body.To != nil && *to == "":
+		return nil, admin.Usage(`the field "to" is empty`, "name an instance, or leave it out for the next in line")
+	case body.TimeoutMs < 0:
+		return nil, admin.Usage("timeoutMs is negative", "leave it out for the instance's own")
+	}
+	if body.TimeoutMs > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, cappedMillis(body.TimeoutMs))
+		defer cancel()
+	}
+	master, err := a.Node.Switchover(ctx, *to)
+	return admin.SwitchoverAnswer{Master: master}, err
+}
+
+// cappedMillis converts n milliseconds to a Duration of at most one day.
+func cappedMillis(n int64) time.Duration {
+	return time.Duration(min(n, 24*60*60*1000)) * time.Millisecond
+}
+
+func (a *api) maintenance(ctx context.Context, body struct {
+	On  *bool  `json:"on"` // nil is an error, so that a forgotten body does not end the maintenance
+	For string `json:"for,omitempty"`
+}) (_ any, err error) {
+	var d time.Duration
+	switch {
+	case body.On == nil:
+		err = admin.Usage("on is missing", `write {"on":true,"for":"`+admin.DefaultMaintenance+`"} or {"on":false}`)
+	case *body.On:
+		d, err = admin.ParseMaintenance(cmp.Or(body.For, admin.DefaultMaintenance))
+	case body.For != "":
+		err = admin.Usage(`the field "for" is set although "on" is false`, `leave for out, or write "on":true`)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return a.respond(a.Node.Maintenance(ctx, d))
+}
+
+func (a *api) wait(_ http.ResponseWriter, r *http.Request) (any, error) {
+	node, ok := a.Node.(Waiter)
+	pid, err := callerPID(r)
+	if !ok || err != nil {
+		return nil, &admin.Error{Kind: admin.KindRefused, Detail: "only the command started by this instance may wait for it to become master"}
+	}
+	return node.Wait(r.Context(), pid)
+}
+
+// callerPID returns the process that has sent a request. It fails for a request from the network.
+func callerPID(r *http.Request) (int, error) {
+	from, _, _ := strings.Cut(r.RemoteAddr, " ")
+	return strconv.Atoi(from)
+}
+
+func (a *api) forget(ctx context.Context, body admin.ForgetBody) (any, error) {
+	node, ok := a.Node.(Forgetter)
+	switch {
+	case body.Name == "":
+		return nil, admin.Usage("name is missing", `write {"name":"c"}`)
+	case !ok:
+		return nil, &admin.Error{Kind: admin.KindRefused, Detail: "this instance does not support removing voters"}
+	}
+	return a.respond(node.Forget(ctx, body.Name))
+}
+
+// readBody decodes the JSON body of a request. If there is no body, all fields stay zero.
+func readBody(w http.ResponseWriter, r *http.Request, into any) error {
+	b, err := readAll(w, r, maxBody)
+	if err != nil || len(bytes.TrimSpace(b)) == 0 {
+		return err
+	}
+	dec := json.NewDecoder(bytes.NewReader(b))
+	dec.DisallowUnknownFields()
+	if err := dec.Decode(into); err != nil {
+		return badBody(err)
+	}
+	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
+		return admin.Usage("the body continues after the end of the JSON object", "send one JSON object")
+	}
+	return nil
+}
+
+func writeProblem(w http.ResponseWriter, err error) {
+	p := problemOf(err)
+	if p.Kind == admin.KindBusy || p.Kind == admin.KindFull {
+		w.Header().Set("Retry-After", "1")
+	}
+	_ = writeJSON(w, p.Status, "application/problem+json", p) // a Problem contains only text and numbers, so encoding it cannot fail
+}
+
+func writeJSON(w http.ResponseWriter, code int, kind string, v any) error {
+	b, err := json.Marshal(v)
+	if err == nil {
+		writeBytes(w, code, kind, append(b, '\n'))
+	}
+	return err
+}
+
+func writeBytes(w http.ResponseWriter, code int, kind string, b []byte) {
+	h := w.Header()
+	h.Set("Content-Type", kind)
+	h.Set("Content-Length", strconv.Itoa(len(b)))
+	h.Set("Cache-Control", "no-store")
+	h.Set("X-Content-Type-Options", "nosniff")
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
+	w.WriteHeader(code)
+	_, _ = w.Write(b) // fails only if the caller has hung up
+}
+
+// statusWithoutNils replaces nil slices and maps with empty ones, so that JSON shows [] and {} instead of null.
+func statusWithoutNils(s admin.Status) admin.Status {
+	s.Schema = cmp.Or(s.Schema, admin.Schema)
+	s.Peers = append([]admin.Peer{}, s.Peers...)
+	if s.Cache != nil && s.Cache.InSync == nil {
+		s.Cache = new(*s.Cache)
+		s.Cache.InSync = []string{}
+	}
+	if s.Packets != nil && s.Packets.Dropped == nil {
+		s.Packets = new(*s.Packets)
+		s.Packets.Dropped = map[string]uint64{}
+	}
+	return s
+}

@@ -1,0 +1,5 @@
+package adminserver
+
+import "context"
+
+func (n *fakeNode) CancelSwitchover(context.Context) error { return n.order("cancel") }

@@ -1,0 +1,157 @@
+package adminserver
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/report"
+)
+
+// In the stream of steps, a line with the flag d is a call of a delivery: a request about a message that the program
+// has passed to Deliver; see PROTOCOL.md §12.5. The goroutine that reads the stream applies each call at once, which
+// keeps the calls in order. If an answer has to wait for a commit, a worker waits for it.
+
+// sessionOpener is a [Steps] that also accepts requests about the messages that a program passes to Deliver.
+type sessionOpener interface {
+	// OpenSession begins the session of one program. pid is its process, and is not positive if that is unknown.
+	OpenSession(pid int) ledger.Server
+}
+
+// tagOf returns the tag that a line begins with, or 0.
+func tagOf(line []byte) uint64 {
+	number, _, _ := bytes.Cut(line, []byte{'\t'})
+	tag, err := strconv.ParseUint(string(number), 10, 63)
+	if err != nil {
+		return 0
+	}
+	return tag
+}
+
+// cutCall returns the fields of a line that is a request about a delivery, or false if the line reports a step.
+func cutCall(line []byte) (fields []byte, ok bool) {
+	_, rest, _ := bytes.Cut(line, []byte{'\t'})
+	return bytes.CutPrefix(rest, []byte(report.CallFlag+"\t"))
+}
+
+// handleCall applies a request about a delivery. It answers at once, unless the answer has to wait for a commit.
+func (s *stepStream) handleCall(line, fields []byte) {
+	tag := tagOf(line)
+	d, offered := s.api.Steps.(sessionOpener)
+	var err error
+	s.call, err = ledger.ParseLine(fields)
+	if !offered {
+		err = errors.New("this instance accepts no deliveries")
+	}
+	if err != nil {
+		s.answer(tag, 0, admin.Usage(err.Error(), ""))
+		return
+	}
+
+	if s.session == nil {
+		s.session = d.OpenSession(s.pid)
+	}
+
+	a, err := s.applyCall(&s.call)
+	if err != nil || !a.NeedsCommit() {
+		s.answerCall(tag, &a, err)
+		return
+	}
+
+	// A call that may take long gets a worker of its own, so that it delays no other call.
+	if a.WaitsAlone() {
+		s.handOverCalls()
+		defer s.handOverCalls()
+	}
+
+	if s.uncommitted.calls == nil {
+		s.uncommitted.calls = s.spareList()
+	}
+	s.uncommitted.calls = append(s.uncommitted.calls, ledger.Pending{Tag: tag, Call: s.call, Answer: a})
+	s.uncommitted.size += len(line) + stepOverhead
+}
+
+// applyCall passes a request about a delivery to the session, and turns a panic into an error.
+func (s *stepStream) applyCall(c *ledger.Call) (_ ledger.Answer, err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			s.api.Log.Error().Interface("panic", v).Str("path", "/v1/steps").Msg("admin request failed")
+			err = fmt.Errorf("an internal error of interlok-ha in the call %s; its log has the details", c.Op)
+		}
+	}()
+	return s.session.Apply(c)
+}
+
+// A stream keeps up to maxSpareLists lists of calls for reuse, each with room for at most maxSpareCalls. New lists
+// would account for a quarter of its allocations.
+const (
+	maxSpareLists = 8
+	maxSpareCalls = 256
+)
+
+// spareList returns an empty list for calls, which may be nil.
+func (s *stepStream) spareList() (list []ledger.Pending) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if last := len(s.spareLists) - 1; last >= 0 {
+		list = s.spareLists[last]
+		s.spareLists = s.spareLists[:last]
+	}
+	return list
+}
+
+// handOverCalls gives the calls that wait for a commit to one worker, so that they share the wait.
+func (s *stepStream) handOverCalls() {
+	if len(s.uncommitted.calls) > 0 {
+		s.handOver(s.uncommitted)
+		s.uncommitted = streamItem{}
+	}
+}
+
+// commitCalls answers calls after their commit.
+func (s *stepStream) commitCalls(calls []ledger.Pending) {
+	s.session.Commit(calls)
+	for i := range calls {
+		p := &calls[i]
+		s.answerCall(p.Tag, &p.Answer, p.Err)
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	clear(calls)
+	if cap(calls) <= maxSpareCalls && len(s.spareLists) < maxSpareLists {
+		s.spareLists = append(s.spareLists, calls[:0])
+	}
+}
+
+// answerCall queues the answer to a call, unless its tag is 0.
+func (s *stepStream) answerCall(tag uint64, a *ledger.Answer, err error) {
+	if tag == 0 {
+		return
+	}
+
+	// A long list takes milliseconds to encode, which the other answers must not wait for.
+	var list []byte
+	if len(a.Due)+len(a.Reported) > 0 {
+		list = a.AppendLine(nil)
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	b := append(strconv.AppendUint(s.answers.text, tag, 10), '\t')
+	switch {
+	case err != nil:
+		problem, _ := json.Marshal(problemOf(err)) // a Problem contains only text and numbers
+		b = append(b, problem...)
+	case list != nil:
+		b = append(strconv.AppendInt(b, a.Left.Milliseconds(), 10), list...)
+	default:
+		b = a.AppendLine(strconv.AppendInt(b, a.Left.Milliseconds(), 10))
+	}
+	s.answers.text = append(b, '\n')
+}

@@ -1,0 +1,62 @@
+package adminserver
+
+import (
+	"context"
+	"flag"
+	"net/http"
+
+	"github.com/interlok-ha/interlok-ha/internal/admin"
+)
+
+// Limits of POST /v1/steps.
+const (
+	maxStepsBody = 1 << 20 // bytes
+	maxSteps     = 1000    // steps in one request
+)
+
+// Steps records the steps that a workload reports over the API.
+type Steps interface {
+	// Report records steps in order. It waits for the commit of each producer's start, and of the end of each workflow
+	// that has published. A nil error therefore means that those producers may publish, and that those messages may be
+	// acknowledged. Report is safe for concurrent use, but the steps of one message must be reported in order.
+	//
+	// If it fails, the first StepsAnswer.Taken steps are recorded, and the others have to be sent again. The error
+	// has one of these kinds:
+	//
+	//   - KindNotMaster: this instance is not master.
+	//   - KindBusy: the buffer for events is full; try again.
+	//   - KindFull: too many messages are in flight, or one message has too many open steps.
+	//   - KindRefused: the state of the message does not allow the step, for example because it is cancelled.
+	//   - KindDuplicate: the message of a step with Once is already in flight or done, or a Go program has it.
+	//   - KindTooLarge: the payload is too large to be kept.
+	//   - KindNoReplica: too few slaves are in sync for a commit.
+	//   - KindTimeout: the commit had not succeeded when ctx ended.
+	Report(ctx context.Context, steps []admin.Step) (admin.StepsAnswer, error)
+}
+
+func (a *api) report(w http.ResponseWriter, r *http.Request) (any, error) {
+	if a.Steps == nil {
+		return nil, &admin.Error{
+			Kind:   admin.KindUnknown,
+			Detail: "this instance accepts no reports of message processing steps",
+			Mend:   "its hooks are switched off, or it runs without a cache",
+		}
+	}
+
+	timeout, b, err := readWriteRequest(w, r, new(flag.FlagSet), maxStepsBody)
+	if err != nil {
+		return nil, err
+	}
+	steps, err := parseSteps(b)
+	if err != nil {
+		return nil, err
+	}
+
+	ctx, cancel := context.WithTimeout(r.Context(), timeout)
+	defer cancel()
+	answer, err := a.Steps.Report(ctx, steps)
+	if err != nil {
+		err = partialError{err, answer.Taken}
+	}
+	return answer, err
+}

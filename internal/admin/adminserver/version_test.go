@@ -1,0 +1,205 @@
+package adminserver
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/release"
+	"github.com/interlok-ha/interlok-ha/internal/report"
+)
+
+// The OpenAPI documents of two releases, reduced to what the greeting reads.
+const (
+	documentOf0120 = `{"openapi": "3"}`
+	documentOf0130 = `{"openapi": "3", "name": "serviceWaitMs"}`
+)
+
+// otherRelease plays an instance of another release.
+type otherRelease struct {
+	level    string // level is empty for a release that announces none.
+	version  string // version is in the status, and in the header if there is a level.
+	document string
+	problem  error // problem is the answer to all requests except the greeting and the status.
+
+	mu    sync.Mutex // mu guards paths.
+	paths []string
+}
+
+func (o *otherRelease) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.paths = append(o.paths, r.URL.Path)
+
+	if o.level != "" {
+		w.Header().Set(report.LevelHeader, o.level)
+		w.Header().Set(report.VersionHeader, o.version)
+	}
+
+	switch {
+	case r.Header.Get(report.LevelHeader) != strconv.Itoa(release.Level):
+		writeProblem(w, errors.New("the request announces no level"))
+	case r.URL.Path == report.GreetingPath:
+		fmt.Fprint(w, o.document)
+	case r.URL.Path == "/v1/status":
+		fmt.Fprintf(w, `{"instance": {"version": %q}}`, o.version)
+	case o.problem != nil:
+		writeProblem(w, o.problem)
+	default:
+		fmt.Fprint(w, "{}")
+	}
+}
+
+func (o *otherRelease) requested() []string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Clone(o.paths)
+}
+
+// callsTo returns a call of a Client and one of a FlowClient, each by its path.
+func callsTo(t *testing.T, h http.Handler) map[string]func() error {
+	client := clientOf(t, h)
+	engine := admin.NewFlowClient(client.Path())
+	t.Cleanup(engine.CloseIdleConnections)
+
+	return map[string]func() error{
+		"/v1/resume": func() error {
+			_, err := client.Resume(t.Context())
+			return err
+		},
+		admin.FlowStart: func() error { return engine.Start(t.Context(), flowapi.Run{Workflow: "w", ID: "1"}) },
+	}
+}
+
+func TestClientsSendNoWorkToAnInstanceThatIsTooOld(t *testing.T) {
+	for version, instance := range map[string]*otherRelease{
+		"0.12.0":        {version: "0.12.0", document: documentOf0120},
+		"before 0.13.0": {document: documentOf0120},
+		"0.12.1":        {level: "12", version: "0.12.1", document: documentOf0130},
+	} {
+		want := "the instance has interlok-ha " + version + ", but this program has " + release.Version
+		for path, call := range callsTo(t, instance) {
+			if err := call(); admin.KindOf(err) != admin.KindRefused || !strings.HasPrefix(err.Error(), want) {
+				t.Errorf("%s: the error is %v, want a refusal with %q", path, err, want)
+			}
+			if slices.Contains(instance.requested(), path) {
+				t.Errorf("%s was sent to an instance of %s", path, version)
+			}
+		}
+
+		if _, err := clientOf(t, instance).Status(t.Context()); err != nil {
+			t.Errorf("the status of %s cannot be read: %v", version, err)
+		}
+	}
+}
+
+func TestClientsGreetAnAcceptedInstanceOnce(t *testing.T) {
+	for _, instance := range []*otherRelease{{document: documentOf0130}, {level: "13"}, {level: "99"}} {
+		var want []string
+		for path, call := range callsTo(t, instance) {
+			if err := errors.Join(call(), call()); err != nil {
+				t.Errorf("level %q, %s: %v", instance.level, path, err)
+			}
+			want = append(want, report.GreetingPath, path, path)
+		}
+
+		if got := instance.requested(); !slices.Equal(got, want) {
+			t.Errorf("level %q: the requests are %q, want %q", instance.level, got, want)
+		}
+	}
+}
+
+func TestUnsupportedRequestNamesBothVersions(t *testing.T) {
+	for _, tt := range []struct {
+		level, detail, state string
+		namesVersions        bool
+	}{
+		{"", "no such path: /v1/later", "", true},
+		{"", `the parameter "later" is not known here, or is given twice`, "", true},
+		{"", `the body is not the JSON expected here: unknown field "later"`, "", true},
+		{"", "no such key", "", false},
+		{"13", "any text", admin.StateUnsupported, true},
+		{strconv.Itoa(release.Level), "no such path: /v1/later", admin.StateUnsupported, false},
+	} {
+		problem := &admin.Error{Kind: admin.KindUnknown, Detail: tt.detail, State: tt.state}
+		instance := &otherRelease{level: tt.level, version: "0.13.0", document: documentOf0130, problem: problem}
+
+		for path, call := range callsTo(t, instance) {
+			err := call()
+			hasBoth := strings.Contains(fmt.Sprint(err), "0.13.0, which lacks what this program of "+release.Version)
+			if hasBoth != tt.namesVersions || (admin.KindOf(err) == admin.KindRefused) != tt.namesVersions {
+				t.Errorf("%+v: %s fails with %v of the kind %q", tt, path, err, admin.KindOf(err))
+			}
+		}
+	}
+}
+
+func TestInstanceRefusesOnlyProgramsThatAreSurelyTooOld(t *testing.T) {
+	const (
+		ofGo     = "POST " + admin.FlowWork + " HTTP/1.1\nHost: instance\nUser-Agent: interlok-ha-flow\n"
+		ofPython = "POST " + admin.FlowWork + " HTTP/1.0\nHost: instance\n"
+		tasks    = "Interlok-Tasks: given-up\n"
+		status   = "GET /v1/status HTTP/1.1\nHost: instance\n"
+	)
+	for request, version := range map[string]string{
+		status:                             "",
+		status + "Interlok-Ha-Level: 13\n": "",
+		status + "Interlok-Ha-Level: 12\nInterlok-Ha-Version: 0.12.1\n": "0.12.1",
+
+		ofGo:                            "before 0.13.0",
+		ofPython:                        "before 0.13.0",
+		ofGo + tasks:                    "",
+		ofPython + tasks:                "",
+		ofPython + "User-Agent: curl\n": "",
+
+		"POST " + admin.FlowStart + " HTTP/1.0\nHost: instance\n": "",
+	} {
+		r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(request + "\n")))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		w := httptest.NewRecorder()
+		err = admitProgram(w, r)
+		isRefused := strings.HasPrefix(fmt.Sprint(err), "the program has interlok-ha "+version+", but the instance")
+		if isRefused != (version != "") || (err != nil) != isRefused {
+			t.Errorf("%q: the error is %v, want a refusal of the version %q", request, err, version)
+		}
+		if got := w.Header().Get(report.LevelHeader); got != strconv.Itoa(release.Level) {
+			t.Errorf("%q: the response has the level %q, want %d", request, got, release.Level)
+		}
+	}
+}
+
+func TestPythonAndJavaHaveTheValuesOfPackageRelease(t *testing.T) {
+	for file, format := range map[string]string{
+		"python/src/interlok_ha/_version.py":                 "\n%s = %#v\n",
+		"java/src/com/adaptris/failover/plugin/Release.java": " %s = %#v;\n",
+	} {
+		source, err := os.ReadFile("../../../clients/" + file)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		for name, value := range map[string]any{
+			"VERSION":        release.Version,
+			"LEVEL":          release.Level,
+			"OLDEST_VERSION": release.OldestVersion,
+			"OLDEST_LEVEL":   release.OldestLevel,
+		} {
+			if want := fmt.Sprintf(format, name, value); !strings.Contains(string(source), want) {
+				t.Errorf("%s lacks %q", file, want)
+			}
+		}
+	}
+}

@@ -1,0 +1,28 @@
+package adminserver
+
+import (
+	"context"
+	"flag"
+	"net/http"
+
+	"github.com/interlok-ha/interlok-ha/internal/admin"
+)
+
+// workflowLister is a [Messages] that can count runs. If reuse is true, it may return an earlier count.
+type workflowLister interface {
+	Workflows(ctx context.Context, reuse bool) (admin.WorkflowList, error)
+}
+
+func (a *api) listWorkflows(_ http.ResponseWriter, r *http.Request) (any, error) {
+	var params flag.FlagSet
+	reuse := params.Bool("reuse", false, "")
+	if err := readQuery(r, &params); err != nil {
+		return nil, err
+	}
+
+	lister, ok := a.Messages.(workflowLister)
+	if !ok {
+		return nil, noWorkflows()
+	}
+	return lister.Workflows(r.Context(), *reuse)
+}

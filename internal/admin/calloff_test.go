@@ -1,5 +1,0 @@
-package admin
-
-import "context"
-
-func (n *fakeNode) CancelSwitchover(context.Context) error { return n.order("cancel") }
