@@ -1,10 +1,13 @@
 package flow_test
 
-import "github.com/interlok-ha/interlok-ha/internal/admin"
+import (
+	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+)
 
 // cancelAndRetry checks that the program reports the end of a cancelled attempt, for which a retry waits.
 func (r *rig) cancelAndRetry() {
-	c, of := admin.NewClient(r.socket()), admin.MessageRef{ID: "cancelled", Workflow: "script"}
+	c, of := adminclient.New(r.socket()), admin.MessageRef{ID: "cancelled", Workflow: "script"}
 	await, release := r.hold(of.ID, "b")
 	r.start(of.ID, steps("a", "b", "c"))
 	await()

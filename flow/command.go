@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/report"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
@@ -17,7 +17,7 @@ import (
 var clients sync.Map
 
 // dial returns the engine of the instance whose command this program is.
-func dial() (*admin.FlowClient, error) {
+func dial() (*adminclient.FlowClient, error) {
 	path := os.Getenv("INTERLOK_HA_SOCKET")
 	if path == "" {
 		return nil, errors.New("INTERLOK_HA_SOCKET is not set; start this program with: interlok-ha run -- PROGRAM, " +
@@ -26,9 +26,9 @@ func dial() (*admin.FlowClient, error) {
 
 	c, ok := clients.Load(path)
 	if !ok {
-		c, _ = clients.LoadOrStore(path, admin.NewFlowClient(path))
+		c, _ = clients.LoadOrStore(path, adminclient.NewFlowClient(path))
 	}
-	return c.(*admin.FlowClient), nil
+	return c.(*adminclient.FlowClient), nil
 }
 
 // Run runs the workflows in a program that is the command of `interlok-ha run`, beginning with the runs that the last
@@ -73,7 +73,7 @@ func Run(ctx context.Context, workflows ...Definition) error {
 // reasons. The instance refuses a process that is not its command, and such a process need not wait. And if the
 // instance does not answer, Serve reports that.
 func awaitMastership(ctx context.Context) {
-	env, _ := admin.NewClient(os.Getenv("INTERLOK_HA_SOCKET")).Wait(ctx)
+	env, _ := adminclient.New(os.Getenv("INTERLOK_HA_SOCKET")).Wait(ctx)
 	for name, value := range env {
 		_ = os.Setenv(name, value) // the instance sends only valid names
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
@@ -17,7 +18,7 @@ func (r *rig) must(err error) {
 }
 
 func (r *rig) show(workflow, id string) admin.MessageDetail {
-	d, err := admin.NewClient(r.socket()).Message(r.t.Context(), admin.MessageRef{ID: id, Workflow: workflow}, true)
+	d, err := adminclient.New(r.socket()).Message(r.t.Context(), admin.MessageRef{ID: id, Workflow: workflow}, true)
 	r.must(err)
 	return d
 }

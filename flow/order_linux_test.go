@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/flow/flowtest"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
@@ -268,7 +269,7 @@ func (r *rig) requestedPause() {
 
 // orderForOperators checks what an instance shows of order keys, and what its retries do. It follows order.
 func (r *rig) orderForOperators() {
-	client := admin.NewClient(r.socket())
+	client := adminclient.New(r.socket())
 	retry := func(id string, wantLostTurn bool) {
 		m, err := client.RetryMessage(r.t.Context(), admin.MessageRef{ID: id, Workflow: "board"}, 0)
 		if err != nil || m.LostTurn != wantLostTurn {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
 
 // A failed notification is a problem until an operator acknowledges it.
@@ -16,7 +17,7 @@ func TestAcknowledge(t *testing.T) {
 	cfg.Set = append(cfg.Set, `failover.notify.command=/bin/sh -c 'test "$0" != master'`)
 	c.run(cfg, idle)
 	c.tells(cfg, admin.ProblemNotify)
-	st, err := admin.NewClient(cfg.SocketPath).Acknowledge(t.Context())
+	st, err := adminclient.New(cfg.SocketPath).Acknowledge(t.Context())
 	if err != nil || hasProblem(st, admin.ProblemNotify) {
 		t.Errorf("after the acknowledgement: %v, %v", st.Problems, err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
 
 // The cluster has no quorum, and its witness has no copy of the cache.
@@ -22,7 +23,7 @@ func TestWitnessNamesADifferenceOfTheCandidates(t *testing.T) {
 	defer cancel()
 	var st admin.Status
 	if !async.Poll(ctx, 50*time.Millisecond, func() bool {
-		st, _ = admin.NewClient(witness.SocketPath).Status(t.Context())
+		st, _ = adminclient.New(witness.SocketPath).Status(t.Context())
 		return st.Comparison != nil && slices.Equal(st.Comparison.Differing, []string{"failover.cache.max.entries"})
 	}) {
 		t.Errorf("the comparison is %+v", st.Comparison)

@@ -9,14 +9,15 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/instance"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/socketdir"
 )
 
-// A tool reads the status and the cache of an instance through its socket. On a server, [admin.Find] finds that socket
+// A tool reads the status and the cache of an instance through its socket. On a server, [adminclient.Find] finds that socket
 // under /run/interlok-ha.
 func Example_tool() {
 	withInstance(func(ctx context.Context, socket string) error {
-		client := admin.NewClient(socket)
+		client := adminclient.New(socket)
 		status, err := client.Status(ctx)
 		if err != nil {
 			return err

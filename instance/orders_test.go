@@ -10,6 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/cacheapi"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
 )
 
@@ -21,7 +22,7 @@ func TestSwitchoverToNobody(t *testing.T) {
 	a := c.start("a", idle, key)
 	expect(t, "a's mastership", a.masters)
 	c.start("w", idle, key, "failover.candidate=false")
-	w := admin.NewClient(c.dir + "/w.sock")
+	w := adminclient.New(c.dir + "/w.sock")
 	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
 		if s, err := w.Status(t.Context()); err == nil && s.Master != nil {
 			break
@@ -61,8 +62,8 @@ func TestDrainInMaintenance(t *testing.T) {
 	c := newCluster(t)
 	c.start("a", idle)
 	c.start("b", idle)
-	clients := []*admin.Client{admin.NewClient(c.dir + "/a.sock"), admin.NewClient(c.dir + "/b.sock")}
-	var master, slave *admin.Client
+	clients := []*adminclient.Client{adminclient.New(c.dir + "/a.sock"), adminclient.New(c.dir + "/b.sock")}
+	var master, slave *adminclient.Client
 	var name string
 	for end := time.Now().Add(patience); slave == nil; time.Sleep(20 * time.Millisecond) {
 		for i, client := range clients {
@@ -98,7 +99,7 @@ func TestDrainInMaintenance(t *testing.T) {
 func TestPromoteWithoutVotes(t *testing.T) {
 	c := newCluster(t)
 	c.start("a", idle, "failover.quorum=2", "failover.voters=a;b", "failover.delay=50", "failover.workload.stop.timeout=100")
-	a := admin.NewClient(c.dir + "/a.sock")
+	a := adminclient.New(c.dir + "/a.sock")
 	const want = "the promotion was not seen in time: 1 vote is heard, 2 votes are needed; if the others are surely dead, and not just out of reach: promote --force"
 	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
 		_, err := a.Promote(t.Context(), false)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
 
 // startPings starts an instance of the 3.3 design.
@@ -48,7 +49,7 @@ func TestRunPositions(t *testing.T) {
 	}
 	expect(t, "a's work", open)
 	b := c.startPings("b", idle)
-	client := admin.NewClient(c.dir + "/a.sock")
+	client := adminclient.New(c.dir + "/a.sock")
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	status := func() admin.Status {

@@ -16,6 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
 
 // A problem is logged when it begins and when it ends, whatever its text says
@@ -114,7 +115,7 @@ func TestSetAsideIsTold(t *testing.T) {
 func (c *cluster) tells(cfg Config, code string) {
 	c.t.Helper()
 	for range 200 {
-		st, err := admin.NewClient(cfg.SocketPath).Status(c.t.Context())
+		st, err := adminclient.New(cfg.SocketPath).Status(c.t.Context())
 		if err == nil && slices.ContainsFunc(st.Problems, func(p admin.Finding) bool { return p.Code == code }) {
 			return
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/events"
 	"github.com/interlok-ha/interlok-ha/instance/internal/history"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -73,7 +74,7 @@ func (n *Node) openStore() (saved election.State, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	// The request succeeds only if an instance with this name runs already.
-	other, statusErr := admin.NewClient(n.cfg.SocketPath).Status(ctx)
+	other, statusErr := adminclient.New(n.cfg.SocketPath).Status(ctx)
 	switch {
 	case err != nil && statusErr != nil && named.Chosen:
 		return saved, fmt.Errorf(

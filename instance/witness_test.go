@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/witnesstest"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
@@ -59,7 +59,7 @@ func TestWitness(t *testing.T) {
 	}
 	votes := func(name string, want int) {
 		t.Helper()
-		client := admin.NewClient(c.dir + "/" + name + ".sock")
+		client := adminclient.New(c.dir + "/" + name + ".sock")
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		defer cancel()
 		for s, err := client.Status(ctx); err != nil || s.Votes.Heard != want; s, err = client.Status(ctx) {

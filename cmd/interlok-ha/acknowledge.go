@@ -8,6 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -31,7 +32,7 @@ off, and the advice entries-unconfirmed, job-failed, job-skipped, lease-short,
 start-failed, systemd-slow and unit-stopped. The output names what was cleared.`,
 		Example: `  interlok-ha acknowledge o-17 o-18`,
 		Args:    cobra.ArbitraryArgs,
-	}, func(cmd *cobra.Command, c *admin.Client) error {
+	}, func(cmd *cobra.Command, c *adminclient.Client) error {
 		s, text, err := acknowledge(cmd, c)
 		if err != nil {
 			return err
@@ -49,7 +50,7 @@ start-failed, systemd-slow and unit-stopped. The output names what was cleared.`
 }
 
 // acknowledge sends the request, and returns the words that follow the instance's name in the output.
-func acknowledge(cmd *cobra.Command, c *admin.Client) (s admin.Status, text string, err error) {
+func acknowledge(cmd *cobra.Command, c *adminclient.Client) (s admin.Status, text string, err error) {
 	ids := cmd.Flags().Args()
 	if len(ids) == 0 {
 		s, err = c.Acknowledge(cmd.Context())

@@ -17,6 +17,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
@@ -45,7 +46,7 @@ meanwhile. FILE is replaced only when the new backup is complete and verified.
 It is not encrypted, and has neither the key nor the settings.`,
 		Example: "  interlok-ha backup /srv/backups/orders.backup",
 		Args:    cobra.ExactArgs(1),
-	}, func(cmd *cobra.Command, c *admin.Client) error {
+	}, func(cmd *cobra.Command, c *adminclient.Client) error {
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -47,7 +47,7 @@ func doctorsMachine(t *testing.T, words ...string) (environ []string) {
 	})
 
 	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
-		if _, err := admin.NewClient(path).Status(t.Context()); err == nil {
+		if _, err := adminclient.New(path).Status(t.Context()); err == nil {
 			break
 		} else if time.Now().After(end) {
 			t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
 
 // eventLine has columns of fixed widths, because a line is printed before the next one is known.
@@ -24,7 +25,7 @@ func (a *app) eventsCmd() *cobra.Command {
 		Short: "Print events as they happen",
 		Long: `Print the present state, and then each event as it happens, until interrupted.
 With -o json each line is a JSON object.`,
-	}, func(cmd *cobra.Command, c *admin.Client) error {
+	}, func(cmd *cobra.Command, c *adminclient.Client) error {
 		head := fmt.Sprintf(eventLine, "TIME", "EVENT", "STATE", "EPOCH", "MASTER", "")
 		return screen.Follow(&a.printer, c.Events(cmd.Context()), head, func(e admin.Event, st screen.Style) string {
 			detail := strings.TrimPrefix(strings.TrimSuffix(e.Peer+": "+e.Detail, ": "), ": ")
@@ -47,7 +48,7 @@ count, and is marked with "?".
 Below are the messages that each new master found in flight, and what became of
 them. Last come people's orders, needless restarts, and starts with another
 version or other settings. All times are by this machine's clock.`,
-	}, func(cmd *cobra.Command, c *admin.Client) error {
+	}, func(cmd *cobra.Command, c *adminclient.Client) error {
 		from, err := parseSince(cmp.Or(since, "0001-01-01"))
 		if err != nil {
 			return err

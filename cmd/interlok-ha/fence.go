@@ -5,6 +5,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -23,7 +24,7 @@ both may write to a shared disk and destroy its file system.`,
 			}
 			return nil
 		}),
-	}, func(cmd *cobra.Command, c *admin.Client) (admin.Status, string, error) {
+	}, func(cmd *cobra.Command, c *adminclient.Client) (admin.Status, string, error) {
 		name := cmd.Flags().Arg(0)
 		s, err := c.ConfirmFence(cmd.Context(), name)
 		return s, "no longer waits for the fence command against " + name, err

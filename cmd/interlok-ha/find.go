@@ -12,6 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/userdir"
 )
@@ -44,7 +45,7 @@ func (a *app) clientRoot() string {
 // does. An unreadable folder counts as in use, because another user's instances may be running there.
 func firstInUse(roots ...string) string {
 	for _, root := range roots {
-		found, err := admin.FindAll(root, "", "")
+		found, err := adminclient.FindAll(root, "", "")
 		if len(found) > 0 || errors.Is(err, fs.ErrPermission) {
 			return root
 		}
@@ -53,7 +54,7 @@ func firstInUse(roots ...string) string {
 }
 
 // find returns the only instance with the given cluster and name. Each may be empty, and then matches all.
-func (a *app) find(cluster, name string) (admin.Found, error) {
+func (a *app) find(cluster, name string) (adminclient.Found, error) {
 	found, err := findUnder(a.clientRoot(), cluster, name)
 	if admin.KindOf(err) != admin.KindNotReached {
 		return found, err
@@ -73,25 +74,25 @@ func (a *app) find(cluster, name string) (admin.Found, error) {
 	if root == "" {
 		return found, err
 	}
-	return admin.Find(root, cluster, name)
+	return adminclient.Find(root, cluster, name)
 }
 
-// findUnder is like admin.Find. A machine can run several clusters as system services. If no cluster is named,
+// findUnder is like adminclient.Find. A machine can run several clusters as system services. If no cluster is named,
 // findUnder picks the one that was set up first, and returns an error if only later ones are running.
-func findUnder(root, cluster, name string) (admin.Found, error) {
+func findUnder(root, cluster, name string) (adminclient.Found, error) {
 	if cluster == "" && root == systemSockets {
-		running, _ := admin.FindAll(root, "", name) // Find reports the error
+		running, _ := adminclient.FindAll(root, "", name) // Find reports the error
 		meant := setup.OfFirstCluster("/", running)
 
 		switch {
 		case len(meant) == 1:
 			return meant[0], nil
 		case len(meant) == 0 && len(running) > 0 && name == "":
-			return admin.Found{}, setup.NotRunning(running[0].Cluster)
+			return adminclient.Found{}, setup.NotRunning(running[0].Cluster)
 		}
 	}
 
-	found, err := admin.Find(root, cluster, name)
+	found, err := adminclient.Find(root, cluster, name)
 	if e, ok := errors.AsType[*admin.Error](err); ok && errors.Is(err, fs.ErrPermission) {
 		e.Mend = "instances of another user may run here: run this as that user, or as root"
 	}
@@ -99,10 +100,10 @@ func findUnder(root, cluster, name string) (admin.Found, error) {
 }
 
 // instancesWith returns the instances below root that may have been started with the given settings.
-func instancesWith(root string, s *config.Settings) ([]admin.Found, error) {
-	found, err := admin.FindAll(root, s.Cluster, s.Name)
+func instancesWith(root string, s *config.Settings) ([]adminclient.Found, error) {
+	found, err := adminclient.FindAll(root, s.Cluster, s.Name)
 	if len(found) == 0 && s.Shown("failover.name").Origin == "default" { // the instance may have been given --name
-		return admin.FindAll(root, s.Cluster, "")
+		return adminclient.FindAll(root, s.Cluster, "")
 	}
 	return found, err
 }
@@ -110,7 +111,7 @@ func instancesWith(root string, s *config.Settings) ([]admin.Found, error) {
 // findWith returns the instances below root that may have been started with the given settings. A login and a cron job
 // of the same user keep their sockets in different folders, so if root has no such instance, the other folder is
 // searched too.
-func (a *app) findWith(root string, s *config.Settings) ([]admin.Found, error) {
+func (a *app) findWith(root string, s *config.Settings) ([]adminclient.Found, error) {
 	found, err := instancesWith(root, s)
 	if len(found) > 0 || err != nil {
 		return found, err
@@ -128,14 +129,14 @@ func (a *app) findWith(root string, s *config.Settings) ([]admin.Found, error) {
 // "". It skips a folder that another user could have tampered with, by the same rules that an instance applies to the
 // folder of its socket.
 func (a *app) otherRootWith(cluster, name string) string {
-	isExposed := func(f admin.Found) bool { return !isOwnFolder(filepath.Dir(f.Path), 0o077) }
+	isExposed := func(f adminclient.Found) bool { return !isOwnFolder(filepath.Dir(f.Path), 0o077) }
 
 	for _, root := range otherRoots(a.getenv("XDG_RUNTIME_DIR"), os.Geteuid(), os.TempDir()) {
 		if !isOwnFolder(root, 0o002) {
 			continue
 		}
 
-		found, _ := admin.FindAll(root, cluster, name) // the caller reports the result of its first search
+		found, _ := adminclient.FindAll(root, cluster, name) // the caller reports the result of its first search
 		if len(found) > 0 && !slices.ContainsFunc(found, isExposed) {
 			return root
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
@@ -102,7 +103,7 @@ func (a *app) aimRemedies(cmd *cobra.Command, s admin.Status, lists ...[]admin.F
 		return
 	}
 
-	local, _ := admin.FindAll(a.clientRoot(), "", "") // After an error, only the given flags count.
+	local, _ := adminclient.FindAll(a.clientRoot(), "", "") // After an error, only the given flags count.
 	for _, list := range lists {
 		finding.Aim(list, func(on string) string { return flagsFor(cmd, s, local, on) })
 		if s.Master != nil {
@@ -113,7 +114,7 @@ func (a *app) aimRemedies(cmd *cobra.Command, s admin.Status, lists ...[]admin.F
 
 // flagsFor returns the flags with which a command reaches the instance that [admin.Remedy].On names, each after a
 // space. local lists the instances of this machine.
-func flagsFor(cmd *cobra.Command, s admin.Status, local []admin.Found, on string) (flags string) {
+func flagsFor(cmd *cobra.Command, s admin.Status, local []adminclient.Found, on string) (flags string) {
 	if on == finding.Master && s.Master != nil {
 		on = s.Master.Name
 	}
@@ -122,14 +123,14 @@ func flagsFor(cmd *cobra.Command, s admin.Status, local []admin.Found, on string
 	}
 
 	// The instance of dev is found by the current folder. It is not in the list, and --cluster would miss it.
-	own := slices.DeleteFunc(slices.Clone(local), func(f admin.Found) bool { return f.Cluster != s.Cluster })
+	own := slices.DeleteFunc(slices.Clone(local), func(f adminclient.Found) bool { return f.Cluster != s.Cluster })
 	sharesMachine := len(own) > 0 && len(own) < len(local)
 	isLater := len(own) > 0 && shell.Installed(s.Cluster) != shell.Target{} // The first cluster may be stopped.
 	if sharesMachine || isLater || cmd.Flags().Changed("cluster") {
 		flags += " --cluster " + shell.Quote(s.Cluster)
 	}
 
-	isLocal := slices.ContainsFunc(own, func(f admin.Found) bool { return f.Name == on })
+	isLocal := slices.ContainsFunc(own, func(f adminclient.Found) bool { return f.Name == on })
 	if isLocal && (len(own) > 1 || cmd.Flags().Changed("instance")) {
 		flags += " --instance " + shell.Quote(on)
 	}

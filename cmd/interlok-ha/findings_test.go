@@ -10,6 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/doctor"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/test/findings"
@@ -69,20 +70,20 @@ func TestAPipeGetsOneLineForEachAlarm(t *testing.T) {
 
 func TestPastedCommandReachesTheSameCluster(t *testing.T) {
 	s := admin.Status{Cluster: "shop", Instance: admin.Instance{Name: "a"}, Master: &admin.Master{Name: "b"}}
-	a := admin.Found{Cluster: "shop", Name: "a"}
-	b := admin.Found{Cluster: "shop", Name: "b"}
-	other := admin.Found{Cluster: "dns", Name: "a"}
+	a := adminclient.Found{Cluster: "shop", Name: "a"}
+	b := adminclient.Found{Cluster: "shop", Name: "b"}
+	other := adminclient.Found{Cluster: "dns", Name: "a"}
 
 	for _, c := range []struct {
-		local                 []admin.Found
+		local                 []adminclient.Found
 		flags, on, line, want string
 	}{
-		{[]admin.Found{a}, "", "a", "switchover", "switchover"},
-		{[]admin.Found{a, other}, "", "b", "switchover", "switchover --cluster shop"},
-		{[]admin.Found{a, b}, "", finding.Master, "messages show -- -1", "messages show --instance b -- -1"},
-		{[]admin.Found{a, b}, "", "a", "doctor", "doctor"},
-		{[]admin.Found{a, other}, "", "a", "unit setup nginx", "unit setup nginx"},
-		{[]admin.Found{other}, "", "a", "resume", "resume"}, // as under dev
+		{[]adminclient.Found{a}, "", "a", "switchover", "switchover"},
+		{[]adminclient.Found{a, other}, "", "b", "switchover", "switchover --cluster shop"},
+		{[]adminclient.Found{a, b}, "", finding.Master, "messages show -- -1", "messages show --instance b -- -1"},
+		{[]adminclient.Found{a, b}, "", "a", "doctor", "doctor"},
+		{[]adminclient.Found{a, other}, "", "a", "unit setup nginx", "unit setup nginx"},
+		{[]adminclient.Found{other}, "", "a", "resume", "resume"}, // as under dev
 		{nil, "--socket /s", "a", "resume", "resume --socket /s"},
 	} {
 		cmd, _, err := (&app{}).root().Find([]string{"status"})

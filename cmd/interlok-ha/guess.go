@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -35,13 +36,13 @@ const guessTimeout = 2 * time.Second
 
 // guessInstance returns a client for the master among this machine's instances, or else for the first that answers,
 // and says which it is. It returns nil if they belong to several clusters, or if none answers.
-func (a *app) guessInstance(ctx context.Context, cluster string) *admin.Client {
-	all, _ := admin.FindAll(a.clientRoot(), cluster, "") // The caller reports the error of its own search.
-	if slices.ContainsFunc(all, func(f admin.Found) bool { return f.Cluster != all[0].Cluster }) {
+func (a *app) guessInstance(ctx context.Context, cluster string) *adminclient.Client {
+	all, _ := adminclient.FindAll(a.clientRoot(), cluster, "") // The caller reports the error of its own search.
+	if slices.ContainsFunc(all, func(f adminclient.Found) bool { return f.Cluster != all[0].Cluster }) {
 		return nil
 	}
 
-	var chosen admin.Found
+	var chosen adminclient.Found
 	var chosenRole string
 	for _, found := range all {
 		if role := roleAt(ctx, found.Path); chosenRole == "" || role == admin.RoleMaster {
@@ -57,7 +58,7 @@ func (a *app) guessInstance(ctx context.Context, cluster string) *admin.Client {
 	}
 
 	a.printer.NoteAlways("the " + chosenRole + " " + chosen.Name + " answers; --instance NAME chooses another instance")
-	return admin.NewClient(chosen.Path)
+	return adminclient.New(chosen.Path)
 }
 
 // roleAt returns the role of the instance at a socket, or "" if it does not answer in time.
@@ -65,7 +66,7 @@ func roleAt(ctx context.Context, socket string) string {
 	ctx, cancel := context.WithTimeout(ctx, guessTimeout)
 	defer cancel()
 
-	s, _ := admin.NewClient(socket).Status(ctx) // The role is empty after an error.
+	s, _ := adminclient.New(socket).Status(ctx) // The role is empty after an error.
 	return s.Instance.Role
 }
 

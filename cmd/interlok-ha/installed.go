@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
-	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
 
 // machineRoot is the folder below which the settings of this machine are installed. It is a variable for the tests.
@@ -38,7 +38,7 @@ func (a *app) namesClusterWithoutFile(sets []string, ofService string) bool {
 		return false
 	}
 
-	running, _ := admin.FindAll(a.clientRoot(), first, "") // After an error, it is not known to run.
+	running, _ := adminclient.FindAll(a.clientRoot(), first, "") // After an error, it is not known to run.
 	return ofService == first || len(running) > 0
 }
 

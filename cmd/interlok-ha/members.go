@@ -9,13 +9,14 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
 
 func (a *app) membersCmd() *cobra.Command {
 	ls := a.instanceCommand(&cobra.Command{
 		Use:   "ls",
 		Short: "List the members, the silent ones too",
-	}, func(cmd *cobra.Command, c *admin.Client) error {
+	}, func(cmd *cobra.Command, c *adminclient.Client) error {
 		list, err := c.Members(cmd.Context())
 		if err != nil {
 			return err
@@ -32,7 +33,7 @@ spare, or to the next machine that joins. A running master hands over first.
 If the machine returns, it neither votes nor runs the service. It still has the
 cluster's key, so change that if you no longer trust the machine.`,
 		Args: cobra.ExactArgs(1),
-	}, func(cmd *cobra.Command, c *admin.Client) error {
+	}, func(cmd *cobra.Command, c *adminclient.Client) error {
 		name := cmd.Flags().Arg(0)
 		list, err := c.RemoveMember(cmd.Context(), name, yes)
 		if err != nil {

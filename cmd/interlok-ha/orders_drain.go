@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -26,7 +27,7 @@ The drain of a master succeeds only when the service has worked on another
 machine for five seconds, for which it waits up to ten minutes. If no instance
 is left that can run the service, the drain is undone. A repeated drain makes
 the same check, but undoes nothing. --force skips the checks and the wait.`,
-	}, func(cmd *cobra.Command, c *admin.Client) (admin.Status, string, error) {
+	}, func(cmd *cobra.Command, c *adminclient.Client) (admin.Status, string, error) {
 		return a.drain(cmd, c, force)
 	})
 
@@ -35,7 +36,7 @@ the same check, but undoes nothing. --force skips the checks and the wait.`,
 }
 
 // drain orders a drain. It returns the new status, and the text to print after the instance's name.
-func (a *app) drain(cmd *cobra.Command, c *admin.Client, force bool) (admin.Status, string, error) {
+func (a *app) drain(cmd *cobra.Command, c *adminclient.Client, force bool) (admin.Status, string, error) {
 	before, _ := c.Status(cmd.Context()) // If the instance cannot be reached, c.Drain below reports the error.
 	a.warnOfJavaNext(before)
 
@@ -65,7 +66,7 @@ func (a *app) drain(cmd *cobra.Command, c *admin.Client, force bool) (admin.Stat
 
 // interruptedDrainText says what happens to the drain of a master if the user interrupts this command now. The
 // parameter named "before" has the status that was read just ahead of the drain request.
-func interruptedDrainText(cmd *cobra.Command, c *admin.Client, before admin.Status) string {
+func interruptedDrainText(cmd *cobra.Command, c *adminclient.Client, before admin.Status) string {
 	ctx, cancel := context.WithTimeout(cmd.Context(), time.Second)
 	defer cancel()
 

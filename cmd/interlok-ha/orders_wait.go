@@ -11,6 +11,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -42,7 +43,7 @@ func describeWait(s admin.Status) string {
 
 // explainWait watches the status until stop is called, and prints one line if the master waits for the job of a timer
 // or for a successor. c may be nil.
-func (a *app) explainWait(ctx context.Context, c *admin.Client) (stop func()) {
+func (a *app) explainWait(ctx context.Context, c *adminclient.Client) (stop func()) {
 	isExplained := false
 	return a.showProgress(ctx, c, func(s admin.Status) string {
 		if isExplained {
@@ -57,7 +58,7 @@ func (a *app) explainWait(ctx context.Context, c *admin.Client) (stop func()) {
 
 // showProgress watches the status until stop is called, and prints the text of describe whenever it is new and not
 // empty. c may be nil.
-func (a *app) showProgress(ctx context.Context, c *admin.Client, describe func(admin.Status) string) (stop func()) {
+func (a *app) showProgress(ctx context.Context, c *adminclient.Client, describe func(admin.Status) string) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
 
 func (a *app) profileCmd() *cobra.Command {
@@ -24,7 +25,7 @@ P50 and P99 cover the last 1,000 runs, so they show a recent slowdown. SHARE is
 the step's share of its workflow's time, including the runs that are still open.
 Nested and parallel steps can add up to more than 100 %. To see the steps of one
 message, use messages show.`,
-	}, func(cmd *cobra.Command, c *admin.Client) error {
+	}, func(cmd *cobra.Command, c *adminclient.Client) error {
 		p, err := c.Profile(cmd.Context())
 		if err != nil {
 			return err

@@ -28,7 +28,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/ha"
-	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/socketdir"
 )
 
@@ -256,7 +256,7 @@ func (c *Cluster) HandOver() *Instance {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	for {
-		_, err := admin.NewClient(old.socket).Switchover(ctx, "", 0)
+		_, err := adminclient.New(old.socket).Switchover(ctx, "", 0)
 		if next := c.Master(); next != old { // after a timeout of the order, Master waits for the running jobs
 			return next
 		}

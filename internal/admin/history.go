@@ -1,10 +1,5 @@
 package admin
 
-import (
-	"context"
-	"net/http"
-)
-
 // Term is a period in which one instance was master.
 type Term struct {
 	Instance string `json:"instance"`
@@ -97,9 +92,4 @@ type History struct {
 	DownOn string `json:"downOn,omitempty"`
 	// Unheard contains the names of the instances that could not be reached.
 	Unheard []string `json:"unheard"`
-}
-
-// History returns the terms of all masters.
-func (c *Client) History(ctx context.Context) (History, error) {
-	return call[History](ctx, c, http.MethodGet, "/v1/history", nil)
 }

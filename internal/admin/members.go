@@ -1,10 +1,5 @@
 package admin
 
-import (
-	"context"
-	"net/http"
-)
-
 // Members lists the instances that belong to the cluster, including the silent ones. In a cluster without a quorum it
 // lists only the instances that are in contact.
 type Members struct {
@@ -23,15 +18,4 @@ type Member struct {
 	LastContact Time   `json:"lastContact"`
 	// Live reports whether the member is in contact with the responding instance now.
 	Live bool `json:"live"`
-}
-
-// Members returns the members of the cluster.
-func (c *Client) Members(ctx context.Context) (Members, error) {
-	return call[Members](ctx, c, http.MethodGet, "/v1/members", nil)
-}
-
-// RemoveMember removes a member for good, and returns the remaining ones. A running member that no spare can replace
-// is removed only if confirmed is true.
-func (c *Client) RemoveMember(ctx context.Context, name string, confirmed bool) (Members, error) {
-	return call[Members](ctx, c, http.MethodPost, "/v1/members/rm", RemoveMemberBody{Name: name, Yes: confirmed})
 }

@@ -1,10 +1,5 @@
 package admin
 
-import (
-	"context"
-	"net/http"
-)
-
 // Profile says how long the master's workflows and their steps take. Its figures are reset with each term.
 type Profile struct {
 	// Instance is the name of the master, which has measured the figures.
@@ -43,9 +38,4 @@ type ProfileRow struct {
 	// Share is the row's time divided by its workflow's time, or 0 if the latter is 0. Both are TotalUs plus the time
 	// that the open runs have taken so far. The shares of nested and parallel steps can add up to more than 1.
 	Share float64 `json:"share"`
-}
-
-// Profile returns the times of the master's workflows and steps. A slave fetches them from the master.
-func (c *Client) Profile(ctx context.Context) (Profile, error) {
-	return call[Profile](ctx, c, http.MethodGet, "/v1/profile", nil)
 }

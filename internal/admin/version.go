@@ -1,14 +1,8 @@
 package admin
 
 import (
-	"cmp"
-	"context"
-	"errors"
-	"fmt"
-	"io"
 	"net/http"
 	"strconv"
-	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/internal/report"
@@ -23,81 +17,4 @@ const StateUnsupported = "unsupported"
 func AnnounceRelease(h http.Header) {
 	h.Set(report.VersionHeader, release.Version)
 	h.Set(report.LevelHeader, strconv.Itoa(release.Level))
-}
-
-// greet returns an error if the instance behind client does not answer, or does not work with this program.
-func greet(ctx context.Context, greeting *report.Greeting, client *http.Client) error {
-	return greeting.Check(func(path string) (report.Response, error) {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://instance"+path, nil)
-		if err != nil {
-			return report.Response{}, err
-		}
-		AnnounceRelease(req.Header)
-
-		resp, err := client.Do(req)
-		if err != nil {
-			return report.Response{}, err
-		}
-		defer resp.Body.Close()
-
-		body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
-		return report.Response{
-			Status:  resp.StatusCode,
-			Version: resp.Header.Get(report.VersionHeader),
-			Level:   resp.Header.Get(report.LevelHeader),
-			Body:    body,
-		}, err
-	})
-}
-
-// sendAnnounced sends a request with the release of this program, once the instance has passed the greeting. The status
-// needs no greeting, so that an operator can see what an instance that is too old is doing.
-func sendAnnounced(greeting *report.Greeting, client *http.Client, req *http.Request) (*http.Response, error) {
-	if req.URL.Path != "/v1/status" {
-		if err := greet(req.Context(), greeting, client); err != nil {
-			return nil, err
-		}
-	}
-
-	AnnounceRelease(req.Header)
-	return client.Do(req)
-}
-
-// versionRefusal returns the error for the caller if sendAnnounced has failed because of a version, and otherwise nil.
-func versionRefusal(err error) error {
-	if refusal, ok := errors.AsType[report.VersionError](err); ok {
-		return &Error{Kind: KindRefused, Detail: refusal.Error(), Err: refusal}
-	}
-	return nil
-}
-
-// errorOf returns the error that an instance has sent with this header. If an instance of a lower level does not know
-// a part of the request, the error names both versions.
-func errorOf(p Problem, h http.Header) *Error {
-	level, err := strconv.Atoi(h.Get(report.LevelHeader))
-	isUnsupported := p.State == StateUnsupported
-	if err != nil {
-		isUnsupported = saysUnsupported(p.Detail)
-	}
-
-	if !isUnsupported || level >= release.Level {
-		return &Error{Kind: p.Kind, Detail: p.Detail, Mend: p.Mend, State: p.State}
-	}
-
-	// The original kind could mean that a key or a run does not exist.
-	version := cmp.Or(h.Get(report.VersionHeader), release.OldestVersion)
-	return &Error{
-		Kind: KindRefused,
-		Detail: fmt.Sprintf("the instance has interlok-ha %s, which lacks what this program of %s has requested (%s); "+
-			"upgrade interlok-ha on every machine, and restart it", version, release.Version, p.Detail),
-	}
-}
-
-// saysUnsupported reports whether the text of an error is about an unknown path, parameter or field.
-//
-// UPGRADE(0.13.0): That release does not send stateUnsupported, so only the text distinguishes these errors.
-func saysUnsupported(detail string) bool {
-	isParameter := strings.HasPrefix(detail, "the parameter ") && strings.Contains(detail, " is not known here")
-	isField := strings.HasPrefix(detail, "the body is not the JSON expected here: unknown field")
-	return isParameter || isField || strings.HasPrefix(detail, "no such path")
 }

@@ -1,11 +1,5 @@
 package admin
 
-import (
-	"context"
-	"encoding/json"
-	"strconv"
-)
-
 // WorkflowList has the workflows that an instance knows, in the order of their names.
 type WorkflowList struct {
 	Workflows []WorkflowSummary `json:"workflows"`
@@ -26,12 +20,4 @@ type WorkflowSummary struct {
 	ScheduleWarning string `json:"scheduleWarning,omitempty"`
 	// NoProgram says that no program defines the workflow now. Only the master sets it.
 	NoProgram bool `json:"noProgram,omitempty"`
-}
-
-// Workflows returns each workflow with the numbers of its runs, and its next due time. With reuse the numbers may be
-// from an earlier count, which is much faster if there are many runs.
-func (c *Client) Workflows(ctx context.Context, reuse bool) (l WorkflowList, err error) {
-	path := MessagesWorkflows + "?reuse=" + strconv.FormatBool(reuse)
-	err = c.readMessages(ctx, path, func(d *json.Decoder) error { return d.Decode(&l) })
-	return l, err
 }

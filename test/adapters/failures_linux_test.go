@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -206,7 +207,7 @@ func (s *shop) judge(when string) {
 // messages returns the ids of the master's messages in a state.
 func (s *shop) messages(state string) (ids []string) {
 	s.t.Helper()
-	client := admin.NewClient(s.cluster.Socket(s.cluster.Settled(patience).Name))
+	client := adminclient.New(s.cluster.Socket(s.cluster.Settled(patience).Name))
 	page, err := client.Messages(s.t.Context(), admin.MessageQuery{State: state, Limit: 1000})
 	check(s.t, err)
 	for _, m := range page.Messages {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
@@ -14,7 +15,7 @@ import (
 // giveUp plays a program whose run charges, and is then given up.
 func giveUp(t *testing.T, socket, id string) {
 	t.Helper()
-	c, tasks := admin.NewFlowClient(socket), make(chan flowapi.Task, 100)
+	c, tasks := adminclient.NewFlowClient(socket), make(chan flowapi.Task, 100)
 	t.Cleanup(c.CloseIdleConnections)
 	go func() {
 		work := flowapi.Work{Workflows: []flowapi.Workflow{{Name: "orders"}}}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -83,7 +84,7 @@ func (f *fleet) verify(name string) {
 
 	lab.Wait(f.t, name+": a comparison of all copies", time.Minute, func() bool {
 		var got cache.Comparison
-		err := admin.NewClient(f.Socket(name)).CacheVerify(f.t.Context(), cache.DefaultName, &got)
+		err := adminclient.New(f.Socket(name)).CacheVerify(f.t.Context(), cache.DefaultName, &got)
 		if err != nil || !got.Equal || slices.ContainsFunc(got.Copies, isDamaged) {
 			f.t.Fatalf("the comparison on %s gives %+v and the error %v, want equal and whole copies", name, got, err)
 		}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -49,7 +50,7 @@ func shop(workflow, id, shipping string) {
 			case "crashes":
 				os.Exit(0)
 			case "cancels":
-				operator := admin.NewClient(os.Getenv("INTERLOK_HA_SOCKET"))
+				operator := adminclient.New(os.Getenv("INTERLOK_HA_SOCKET"))
 				must(operator.CancelMessage(context.Background(), admin.MessageRef{ID: id}, time.Minute))
 			}
 			return true, nil

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
@@ -22,7 +22,7 @@ func TestOrderOfRunsSurvivesUpgradeAndGoingBack(t *testing.T) {
 	for _, programs := range [][2]string{{old, now}, {now, old}} {
 		f := newFleet(t, 1)
 		f.restart(programs[0], "a")
-		client := admin.NewFlowClient(f.Socket("a"))
+		client := adminclient.NewFlowClient(f.Socket("a"))
 
 		var want []string
 		for _, id := range []string{"9", "8"} {
@@ -45,7 +45,7 @@ func (f *fleet) completeBoards(name string, want ...string) {
 	f.t.Helper()
 	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
 	defer cancel()
-	client := admin.NewFlowClient(f.Socket(name))
+	client := adminclient.NewFlowClient(f.Socket(name))
 	defer client.CloseIdleConnections()
 
 	var got []string

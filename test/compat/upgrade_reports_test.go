@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
 // reporter posts the steps of messages to one instance, as the release's manual says.
 type reporter struct {
 	t      *testing.T
-	client *admin.Client
+	client *adminclient.Client
 }
 
 func (r reporter) post(steps ...admin.Step) {
@@ -132,7 +133,7 @@ func TestReportedMessagesSurviveUpgradeAndGoingBack(t *testing.T) {
 	f.start(now, "b")
 	takeOver := func(name string) reporter {
 		f.moveMasterTo(name)
-		return reporter{t, admin.NewClient(f.Socket(name))}
+		return reporter{t, adminclient.New(f.Socket(name))}
 	}
 
 	takeOver("a").leave("old-")

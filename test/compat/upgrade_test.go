@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -29,7 +30,7 @@ func TestMixedClusterCommitsUnderEitherMaster(t *testing.T) {
 		f.awaitSync()
 		f.do(name, "cache", "put", fmt.Sprint("key-", round), "value")
 		id := fmt.Sprint("o-", round)
-		_, err := admin.NewClient(f.Socket(name)).Report(t.Context(), time.Minute,
+		_, err := adminclient.New(f.Socket(name)).Report(t.Context(), time.Minute,
 			admin.Step{ID: id, Kind: "workflow", Step: "orders", Phase: "started"},
 			admin.Step{ID: id, Kind: "producer", Step: "ship", Phase: "started", Fence: true})
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
@@ -24,14 +25,14 @@ var changedWaits = []string{
 
 // startRun starts a run through the API, which is quicker than a subcommand.
 func (r *trial) startRun(workflow, id string) {
-	client := admin.NewFlowClient(r.cluster.Socket("a"))
+	client := adminclient.NewFlowClient(r.cluster.Socket("a"))
 	defer client.CloseIdleConnections()
 	check(client.Start(r.t.Context(), flowapi.Run{Workflow: workflow, ID: id, Input: []byte("0")}))
 }
 
 // sendSignal sends a signal to a run of the workflow orders. Its value is its name.
 func (r *trial) sendSignal(id, name string) {
-	client := admin.NewFlowClient(r.cluster.Socket("a"))
+	client := adminclient.NewFlowClient(r.cluster.Socket("a"))
 	defer client.CloseIdleConnections()
 	signal := flowapi.Signal{Workflow: "orders", ID: id, Name: name, Key: rand.Text(), Value: must(json.Marshal(name))}
 	check(client.Send(r.t.Context(), signal))

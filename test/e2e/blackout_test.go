@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -26,7 +27,7 @@ func TestBlackout(t *testing.T) {
 	begun, done := map[string]time.Time{}, map[string]time.Time{}
 	for round := range count(3, 20) {
 		orderly := round%3 == 2
-		client := admin.NewClient(c.Socket(c.Settled(time.Minute, all...).Name))
+		client := adminclient.New(c.Socket(c.Settled(time.Minute, all...).Name))
 		put := func(key string, inFlight bool, at map[string]time.Time) {
 			if err := client.CachePut(t.Context(), admin.DefaultCache, key, []byte("x"), inFlight, time.Minute); err != nil {
 				t.Fatal(err)
@@ -59,7 +60,7 @@ func TestBlackout(t *testing.T) {
 		for n, i := range all {
 			all[n] = c.Start(i.Name)
 		}
-		flying := keysInFlight(t, admin.NewClient(c.Socket(c.Settled(time.Minute, all...).Name)))
+		flying := keysInFlight(t, adminclient.New(c.Socket(c.Settled(time.Minute, all...).Name)))
 		worst := time.Duration(0)
 		for key, at := range begun {
 			if _, over := done[key]; !over && !flying[key] {
@@ -95,10 +96,10 @@ func tear(t *testing.T, name string) {
 	}
 }
 
-func keysInFlight(t *testing.T, client *admin.Client) map[string]bool {
+func keysInFlight(t *testing.T, client *adminclient.Client) map[string]bool {
 	t.Helper()
 	all := map[string]bool{}
-	for page, err := range admin.Pages(admin.CacheQuery{}, func(q admin.CacheQuery) (admin.CachePage, error) {
+	for page, err := range adminclient.Pages(admin.CacheQuery{}, func(q admin.CacheQuery) (admin.CachePage, error) {
 		return client.InFlight(t.Context(), admin.DefaultCache, q)
 	}) {
 		if err != nil {

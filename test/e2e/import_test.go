@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
@@ -30,7 +31,7 @@ func TestImportAndWatch(t *testing.T) {
 	c := lab.New(t, lab.Fast...)
 	c.Start("a")
 	c.Settled(soon)
-	client := admin.NewClient(c.Socket("a"))
+	client := adminclient.New(c.Socket("a"))
 	listing, err := client.CacheList(t.Context(), admin.DefaultCache, admin.CacheQuery{})
 	if err != nil {
 		t.Fatal(err)
@@ -127,7 +128,7 @@ func TestImportAsideFollowsAMessage(t *testing.T) {
 	c := lab.New(t, lab.Fast...)
 	a := c.Start("a")
 	c.Settled(soon)
-	client, file := admin.NewClient(c.Socket("a")), filepath.Join(c.StateDir("a"), "cache.copy")
+	client, file := adminclient.New(c.Socket("a")), filepath.Join(c.StateDir("a"), "cache.copy")
 	read := func() []byte { b, _ := os.ReadFile(file); return b }
 	report := func(key string, state mirror.State) {
 		value, err := mirror.Message{ID: strings.TrimSuffix(key, side), State: state}.MarshalBinary()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
@@ -59,7 +60,7 @@ func measureCommand(b *testing.B, c *lab.Cluster, master int, args string) {
 // importMessages stores the finished messages with the numbers from first up to end. The even ones are runs, and one in
 // a thousand has failed.
 func importMessages(b *testing.B, c *lab.Cluster, first, end int) {
-	client := admin.NewClient(c.Socket("a"))
+	client := adminclient.New(c.Socket("a"))
 	var lines bytes.Buffer
 	for n := first; n < end; n++ {
 		now := time.Now().UnixMilli()

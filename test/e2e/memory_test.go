@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -22,7 +23,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	c := lab.New(t, slices.Concat(lab.Fast, permitEviction, []string{"failover.cache.max.bytes=200M"})...)
 	all := []*lab.Instance{c.Start("a"), c.Start("b")}
 	m := c.Settled(20*time.Second, all...)
-	client := admin.NewClient(c.Socket(m.Name))
+	client := adminclient.New(c.Socket(m.Name))
 	value := make([]byte, 1<<20)
 	_, _ = rand.Read(value)
 	peak := map[string]int{}
@@ -47,7 +48,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	last := fmt.Sprintf("k%05d", many-1)
 	for _, i := range all {
 		lab.Wait(t, i.Name+" holds the last value", soon, func() bool {
-			_, err := admin.NewClient(c.Socket(i.Name)).CacheGet(t.Context(), admin.DefaultCache, last, false)
+			_, err := adminclient.New(c.Socket(i.Name)).CacheGet(t.Context(), admin.DefaultCache, last, false)
 			return err == nil
 		})
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -33,7 +34,7 @@ func TestDrain(t *testing.T) {
 
 	c.Do("drain", "--instance", m.Name)
 	m.WaitState(admin.StateDrained, soon)
-	for e, err := range admin.NewClient(c.Socket(m.Name)).Events(t.Context()) {
+	for e, err := range adminclient.New(c.Socket(m.Name)).Events(t.Context()) {
 		if err != nil || e.Type != admin.EventState || e.State != admin.StateDrained {
 			t.Errorf("events begin with %+v, %v", e, err)
 		}

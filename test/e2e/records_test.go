@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
@@ -54,7 +54,7 @@ func (s story) shipParcel(ctx context.Context, id string) func(error) {
 // want waits until the record of an id has this state, workflow and attempts, and these lists.
 func (s story) want(id, want string) {
 	s.t.Helper()
-	client, got := admin.NewClient(os.Getenv("INTERLOK_HA_SOCKET")), ""
+	client, got := adminclient.New(os.Getenv("INTERLOK_HA_SOCKET")), ""
 	defer func() {
 		if got != want {
 			s.t.Logf("it is %s", got)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -67,7 +68,7 @@ if [ "$1" = o-3 ] && mkdir %[3]s; then exec sleep 1000; fi
 	// The first is alone, so its producer has to wait until a slave comes, in the same attempt.
 	c.Start("a", program, inbox, sink)
 	lab.Wait(t, "o-1 is at its fence", 3*soon, func() bool {
-		e, err := admin.NewClient(c.Socket("a")).InFlight(context.Background(), "", admin.CacheQuery{})
+		e, err := adminclient.New(c.Socket("a")).InFlight(context.Background(), "", admin.CacheQuery{})
 		return err == nil && len(e.Entries) == 1 && e.Entries[0].Key == "o-1" && e.Entries[0].Step != "orders" && e.Entries[0].Step != ""
 	})
 	for _, name := range []string{"b", "c"} {
@@ -90,7 +91,7 @@ if [ "$1" = o-3 ] && mkdir %[3]s; then exec sleep 1000; fi
 		}
 	}
 	// A slave takes no steps.
-	_, err = admin.NewClient(c.Socket(others[0].Name)).Report(context.Background(), 0, admin.Step{ID: "x", Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted})
+	_, err = adminclient.New(c.Socket(others[0].Name)).Report(context.Background(), 0, admin.Step{ID: "x", Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted})
 	if admin.KindOf(err) != admin.KindNotMaster || !strings.Contains(err.Error(), m.Name+" is") {
 		t.Errorf("a step reported to a slave: %v", err)
 	}
@@ -124,7 +125,7 @@ if [ "$1" = o-3 ] && mkdir %[3]s; then exec sleep 1000; fi
 		state    string
 		attempts uint32
 	}{"o-0": {"failed", 1}, "o-1": {"done", 1}, "o-3": {"done", 2}, "o-5": {"done", 1}} {
-		i, err := admin.NewClient(c.Socket(now.Name)).CacheGet(ctx, admin.DefaultCache, id, false)
+		i, err := adminclient.New(c.Socket(now.Name)).CacheGet(ctx, admin.DefaultCache, id, false)
 		if err != nil || i.Message == nil || i.Message.State != want.state || i.Message.Attempts != want.attempts {
 			b, _ := json.Marshal(i)
 			t.Errorf("%s: %s %v, want %+v", id, b, err, want)
@@ -139,7 +140,7 @@ func inFlight(t *testing.T, c *lab.Cluster, name string) []admin.CacheEntry {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), soon)
 	defer cancel()
-	p, err := admin.NewClient(c.Socket(name)).InFlight(ctx, "", admin.CacheQuery{})
+	p, err := adminclient.New(c.Socket(name)).InFlight(ctx, "", admin.CacheQuery{})
 	if err != nil {
 		t.Errorf("what is in flight on %s: %v", name, err)
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -41,7 +42,7 @@ func TestSuccessorKnowsWhatWovenStepsHavePublished(t *testing.T) {
 	a.KillHard()
 	b.WaitState(admin.StateMaster, soon)
 
-	client := admin.NewClient(c.Socket("b"))
+	client := adminclient.New(c.Socket("b"))
 	for id, producer := range map[string]string{
 		"woven-in-woven":   "ship",
 		"woven-in-wrapped": "ship",

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
 
 // Line is one line of an instance's log.
@@ -168,7 +169,7 @@ func (i *Instance) WaitLog(text string, n int, within time.Duration) Line {
 func (i *Instance) Status() (admin.Status, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	return admin.NewClient(i.c.Socket(i.Name)).Status(ctx)
+	return adminclient.New(i.c.Socket(i.Name)).Status(ctx)
 }
 
 // MustStatus is Status of an instance that has to answer.

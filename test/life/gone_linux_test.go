@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
@@ -42,7 +43,7 @@ func (l *life) repair(h *host) {
 	reconnect()
 	l.judgeKept(false) // waits for the runs to end, and audits the entries before they are evicted
 
-	l.onMaster(func(api *admin.Client) error {
+	l.onMaster(func(api *adminclient.Client) error {
 		if err := api.CachePut(ctx, admin.DefaultCache, key, []byte(key), false, writeTimeout); err != nil {
 			return err
 		}
@@ -57,7 +58,7 @@ func (l *life) repair(h *host) {
 // evictEndedRuns fills the cache with finished messages, until it lacks all runs that have ended so far.
 func (l *life) evictEndedRuns() {
 	ctx, ended := context.Background(), l.journal.endedRuns()
-	l.onMaster(func(api *admin.Client) error {
+	l.onMaster(func(api *adminclient.Client) error {
 		var steps []admin.Step
 		for i := range smallCache {
 			name := []string{"orders", "ticks"}[i%2] // eviction spares the newest of each workflow
@@ -89,7 +90,7 @@ func (l *life) evictEndedRuns() {
 }
 
 // onMaster repeats a request until a master has carried it out.
-func (l *life) onMaster(request func(*admin.Client) error) {
+func (l *life) onMaster(request func(*adminclient.Client) error) {
 	l.await("back", func() string {
 		m := l.master()
 		if m == nil {

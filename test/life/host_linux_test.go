@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/machine"
 )
 
@@ -87,11 +88,11 @@ func (p *process) ended() bool {
 	}
 }
 
-func (h *host) ip() string         { return fmt.Sprint(subnet, h.addr) }
-func (h *host) disk() string       { return h.dir + "/disk" }
-func (h *host) socket() string     { return h.run + sockets + h.name + ".sock" }
-func (h *host) api() *admin.Client { return admin.NewClient(h.socket()) }
-func (h *host) running() bool      { return h.instance != nil && !h.instance.ended() }
+func (h *host) ip() string               { return fmt.Sprint(subnet, h.addr) }
+func (h *host) disk() string             { return h.dir + "/disk" }
+func (h *host) socket() string           { return h.run + sockets + h.name + ".sock" }
+func (h *host) api() *adminclient.Client { return adminclient.New(h.socket()) }
+func (h *host) running() bool            { return h.instance != nil && !h.instance.ended() }
 
 // boot switches the host on.
 func (h *host) boot(w *network, j *journal) {

@@ -20,6 +20,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/ha"
 	hainstance "github.com/interlok-ha/interlok-ha/instance"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	_ "github.com/interlok-ha/interlok-ha/witness/postgres"
@@ -44,7 +45,7 @@ var programs = map[string]func(ctx context.Context){
 			name, value, _ := strings.Cut(line, "=")
 			_ = os.Setenv(name, strings.Trim(value, `"'`))
 		}
-		api := admin.NewClient(os.Getenv("INTERLOK_HA_SOCKET"))
+		api := adminclient.New(os.Getenv("INTERLOK_HA_SOCKET"))
 		flows := defineWorkflows()
 		var serving sync.WaitGroup
 		defer serving.Wait()
@@ -115,8 +116,8 @@ func useReadme(ctx context.Context) {
 	}
 }
 
-func localAPI() *admin.Client {
-	return admin.NewClient("/run" + sockets + must(os.Hostname()) + ".sock")
+func localAPI() *adminclient.Client {
+	return adminclient.New("/run" + sockets + must(os.Hostname()) + ".sock")
 }
 
 func runProgram(program func(context.Context)) {
@@ -128,7 +129,7 @@ func runProgram(program func(context.Context)) {
 
 // worker is the service. It writes to the journal that it runs, and what was acknowledged to it.
 type worker struct {
-	api     *admin.Client
+	api     *adminclient.Client
 	put     func(ctx context.Context, key string, value []byte) error
 	order   func(ctx context.Context) // starts a run of a workflow; may be nil
 	linger  time.Duration             // how long it works on after the signal to stop; a successor has to wait for that

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -96,7 +97,7 @@ func masterGoesDuringACopy(t *testing.T, planned, async bool) {
 // fill puts the entries.
 func fill(t *testing.T, c *lab.Cluster, i *lab.Instance) {
 	t.Helper()
-	client, value := admin.NewClient(c.Socket(i.Name)), make([]byte, entrySize)
+	client, value := adminclient.New(c.Socket(i.Name)), make([]byte, entrySize)
 	var all sync.WaitGroup
 	for part := range 8 {
 		all.Go(func() {
@@ -114,7 +115,7 @@ func fill(t *testing.T, c *lab.Cluster, i *lab.Instance) {
 // held is how many entries an instance holds.
 func held(t *testing.T, c *lab.Cluster, i *lab.Instance) int {
 	t.Helper()
-	stats, err := admin.NewClient(c.Socket(i.Name)).CacheStats(t.Context())
+	stats, err := adminclient.New(c.Socket(i.Name)).CacheStats(t.Context())
 	if err != nil {
 		t.Fatalf("cache of %s: %v", i.Name, err)
 	}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -229,7 +230,7 @@ func (p *probedCluster) killBeforeSlowSuccessor() {
 }
 
 func (p *probedCluster) outageInHistory() (sum time.Duration) {
-	h, err := admin.NewClient(p.cluster.Socket(p.witness.Name)).History(p.t.Context())
+	h, err := adminclient.New(p.cluster.Socket(p.witness.Name)).History(p.t.Context())
 	if err != nil {
 		p.t.Fatal(err)
 	}

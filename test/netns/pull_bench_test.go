@@ -14,22 +14,23 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
 var measure = flag.Duration("measure", 0, "length of each measurement; 0 skips them, because they need a quiet machine")
 
 // newClients returns 32 clients of an instance, each with a connection of its own.
-func newClients(socket string) (clients []*admin.Client) {
+func newClients(socket string) (clients []*adminclient.Client) {
 	for range 32 {
-		clients = append(clients, admin.NewClient(socket))
+		clients = append(clients, adminclient.New(socket))
 	}
 	return clients
 }
 
 // putStamps puts values of 1 kB through all clients, one in each interval, and returns the rate that it has reached.
 // Each value begins with its time.
-func putStamps(t *testing.T, clients []*admin.Client, interval, length time.Duration) (perSecond float64) {
+func putStamps(t *testing.T, clients []*adminclient.Client, interval, length time.Duration) (perSecond float64) {
 	var count atomic.Int64
 	var callers sync.WaitGroup
 	began := time.Now()
@@ -60,7 +61,7 @@ func TestMeasureLagOfACutOffSlave(t *testing.T) {
 	}
 	master := inSync(c)
 	slave := c.Others(master)[0]
-	client := admin.NewClient(c.Socket(slave.Name))
+	client := adminclient.New(c.Socket(slave.Name))
 	age := func() time.Duration { // without the entry, the result is decades
 		item, _ := client.CacheGet(t.Context(), admin.DefaultCache, "k0", false)
 		stamp, _ := strconv.ParseInt(strings.TrimSpace(item.Value), 10, 64)

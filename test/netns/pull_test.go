@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/findings"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
@@ -176,7 +177,7 @@ func TestNoPutIsLostWithCutLinks(t *testing.T) {
 		master = inSync(c)
 		acked = append(acked, stop()...)
 	}
-	client := admin.NewClient(c.Socket(master.Name))
+	client := adminclient.New(c.Socket(master.Name))
 	for _, key := range acked {
 		if _, err := client.CacheGet(t.Context(), admin.DefaultCache, key, false); err != nil {
 			t.Fatalf("an acknowledged put is lost: %v", err)
@@ -197,7 +198,7 @@ func putEverywhere(t *testing.T, c *lab.Cluster, nodes int, prefix string) (stop
 	acked := make([][]string, nodes)
 	var writers sync.WaitGroup
 	for i := range nodes {
-		client := admin.NewClient(c.Socket(fmt.Sprint("n", i+1)))
+		client := adminclient.New(c.Socket(fmt.Sprint("n", i+1)))
 		writers.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
 				key, pause := fmt.Sprintf("%s-%d-%d", prefix, i, n), 200*time.Millisecond

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -25,7 +26,7 @@ func TestUnreachableMasterHandsOver(t *testing.T) {
 	mayPublish := func(i *lab.Instance) bool {
 		orders++
 		id := fmt.Sprint("o-", orders)
-		_, err := admin.NewClient(c.Socket(i.Name)).Report(t.Context(), time.Second,
+		_, err := adminclient.New(c.Socket(i.Name)).Report(t.Context(), time.Second,
 			admin.Step{ID: id, Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted},
 			admin.Step{ID: id, Kind: admin.StepProducer, Step: "publish", Phase: admin.StepStarted, Fence: true})
 		return err == nil
@@ -37,7 +38,7 @@ func TestUnreachableMasterHandsOver(t *testing.T) {
 		return !mayPublish(master) && slices.ContainsFunc(c.Others(master), mayPublish)
 	})
 
-	history, err := admin.NewClient(c.Socket(master.Name)).History(t.Context())
+	history, err := adminclient.New(c.Socket(master.Name)).History(t.Context())
 	handedOver := func(term admin.Term) bool { return term.Instance == master.Name && term.Cause == "cache" }
 	if err != nil || !slices.ContainsFunc(history.Terms, handedOver) {
 		t.Errorf("the history is %+v, %v; want a term of %s with the cause cache", history.Terms, err, master.Name)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/witnesstest"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
@@ -125,7 +126,7 @@ func (p *pair) load() (end func()) {
 	var wg sync.WaitGroup
 	var done atomic.Int64
 	for _, i := range p.c.Others(nil) {
-		client := admin.NewClient(p.c.Socket(i.Name))
+		client := adminclient.New(p.c.Socket(i.Name))
 		wg.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
 				if client.CachePut(ctx, "FAILOVER_CACHE", strconv.Itoa(n%1000), make([]byte, 1000), false, time.Second) == nil {

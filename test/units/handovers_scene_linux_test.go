@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/machine"
 )
@@ -41,7 +42,7 @@ sleep 3600 & wait
 // member is an instance on its machine.
 type member struct {
 	*machine.Machine
-	api  *admin.Client
+	api  *adminclient.Client
 	stop func() // stop begins an orderly stop of the instance.
 }
 
@@ -130,7 +131,7 @@ func (s *scene) startCommands(settings []string) {
 		}
 
 		instance := c.Run(run)
-		m.api = admin.NewClient(c.Socket(m.Name()))
+		m.api = adminclient.New(c.Socket(m.Name()))
 		m.stop = func() { instance.Signal(syscall.SIGTERM) }
 	}
 }
@@ -143,7 +144,7 @@ func (s *scene) startUnits(settings []string) {
 	c.each(func(host *machine.Machine) {
 		m := s.members()[host.Number-1]
 		m.Machine = host
-		m.api = admin.NewClient(m.Path("/run/interlok-ha/orders/" + m.Name() + ".sock"))
+		m.api = adminclient.New(m.Path("/run/interlok-ha/orders/" + m.Name() + ".sock"))
 		m.stop = func() { m.Do("systemctl", "stop", "--no-block", "interlok-ha") }
 
 		s.configure(*m, frontCard)

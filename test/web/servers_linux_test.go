@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
@@ -19,7 +19,7 @@ type site struct {
 	t        *testing.T
 	cluster  *lab.Cluster
 	instance *lab.Instance
-	flows    *admin.FlowClient
+	flows    *adminclient.FlowClient
 	dir, url string
 }
 
@@ -30,7 +30,7 @@ func newSite(t *testing.T, args string, set ...string) *site {
 	command, dir := inCopy(t, c, "testdata", strings.ReplaceAll(args, "PORT", port))
 	s := &site{t: t, cluster: c, instance: c.Start("a", command...), dir: dir, url: "http://127.0.0.1:" + port}
 	c.Settled(patience)
-	s.flows = admin.NewFlowClient(c.Socket("a"))
+	s.flows = adminclient.NewFlowClient(c.Socket("a"))
 	t.Cleanup(s.flows.CloseIdleConnections)
 	return s
 }

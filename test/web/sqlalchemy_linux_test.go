@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/witnesstest"
 	"github.com/interlok-ha/interlok-ha/test/lab"
@@ -91,7 +92,7 @@ func (b *bank) holdNext() (release func()) {
 // awaitRuns waits until all transfers are done.
 func (b *bank) awaitRuns() {
 	b.t.Helper()
-	master := site{t: b.t, flows: admin.NewFlowClient(b.cluster.Socket(b.cluster.Settled(patience).Name))}
+	master := site{t: b.t, flows: adminclient.NewFlowClient(b.cluster.Socket(b.cluster.Settled(patience).Name))}
 	defer master.flows.CloseIdleConnections()
 	for id := range b.submitted {
 		if o := master.end(flowapi.Run{Workflow: "transfers", ID: strconv.Itoa(id)}); o.State != flowapi.Done {

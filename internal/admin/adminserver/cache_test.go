@@ -18,6 +18,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/effort"
@@ -403,7 +404,7 @@ func allPages(t *testing.T, c Caches, q admin.CacheQuery) (all []admin.CacheEntr
 	t.Helper()
 	client := clientOf(t, newAPI(Config{Node: newFakeNode(), Caches: c}, nil))
 	pages := 0
-	for p, err := range admin.Pages(q, func(q admin.CacheQuery) (admin.CachePage, error) {
+	for p, err := range adminclient.Pages(q, func(q admin.CacheQuery) (admin.CachePage, error) {
 		return client.CacheList(t.Context(), admin.DefaultCache, q)
 	}) {
 		if err != nil {

@@ -13,13 +13,14 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-func serveCaches(t *testing.T, c Caches) *admin.Client {
+func serveCaches(t *testing.T, c Caches) *adminclient.Client {
 	t.Helper()
 	path, _ := serve(t, newFakeNode(), func(s *Server) { s.cfg.Caches = c })
-	return admin.NewClient(path)
+	return adminclient.New(path)
 }
 
 func TestClientCache(t *testing.T) {

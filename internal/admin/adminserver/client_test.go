@@ -16,13 +16,14 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func TestClientOrders(t *testing.T) {
 	node := newFakeNode()
 	path, _ := serve(t, node, nil)
-	c, ctx := admin.NewClient(path), t.Context()
+	c, ctx := adminclient.New(path), t.Context()
 
 	got, err := c.Status(ctx)
 	if want := statusWithoutNils(node.status); err != nil || !reflect.DeepEqual(got, want) {
@@ -61,21 +62,21 @@ func TestClientErrors(t *testing.T) {
 	node := newFakeNode()
 	node.fail = &admin.Error{Kind: admin.KindNotMaster, Detail: "master is b", Mend: "run it there"}
 	path, _ := serve(t, node, nil)
-	_, err := admin.NewClient(path).Drain(t.Context(), false)
+	_, err := adminclient.New(path).Drain(t.Context(), false)
 	e, ok := errors.AsType[*admin.Error](err)
 	if !ok || e.Kind != admin.KindNotMaster || e.Detail != "master is b" || e.Mend != "run it there" {
 		t.Errorf("got %#v", err)
 	}
 	nobody := filepath.Join(system.SocketDir(t), "none")
-	if _, err := admin.NewClient(nobody).Status(t.Context()); admin.KindOf(err) != admin.KindNotReached {
+	if _, err := adminclient.New(nobody).Status(t.Context()); admin.KindOf(err) != admin.KindNotReached {
 		t.Errorf("a socket that is not there: %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := admin.NewClient(path).Status(ctx); !errors.Is(err, context.Canceled) {
+	if _, err := adminclient.New(path).Status(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("a caller who gave up: %v", err)
 	}
-	for range admin.NewClient(path).Events(ctx) {
+	for range adminclient.New(path).Events(ctx) {
 		t.Error("events for a caller who gave up")
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
 
 // deadlineNode is an instance that records the deadline of a drain.
@@ -24,7 +24,7 @@ func TestDrainPassesTheCallersDeadlineOn(t *testing.T) {
 	defer cancel()
 
 	for _, ctx := range []context.Context{ctx, t.Context()} {
-		if _, err := admin.NewClient(path).Drain(ctx, false); err != nil {
+		if _, err := adminclient.New(path).Drain(ctx, false); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -50,7 +51,7 @@ func (fakeMessages) Workflows(context.Context, bool) (admin.WorkflowList, error)
 }
 
 // clientOf returns a client whose requests go to h.
-func clientOf(t *testing.T, h http.Handler) *admin.Client {
+func clientOf(t *testing.T, h http.Handler) *adminclient.Client {
 	path := filepath.Join(system.SocketDir(t), "a.sock")
 	l, err := net.Listen("unix", path)
 	if err != nil {
@@ -60,7 +61,7 @@ func clientOf(t *testing.T, h http.Handler) *admin.Client {
 	s := &httptest.Server{Listener: l, Config: &http.Server{Handler: h}}
 	s.Start()
 	t.Cleanup(s.Close)
-	return admin.NewClient(path)
+	return adminclient.New(path)
 }
 
 func TestListsLongerThanAPage(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
 
 // markTexts sets each text in v to its own path between two marks, and gives each list one item.
@@ -112,7 +113,7 @@ func TestAnotherUserOfTheSocketIsAStranger(t *testing.T) {
 			s.allowed = func(int) bool { return isOwner }
 		})
 
-		s, err := admin.NewClient(path).Status(t.Context())
+		s, err := adminclient.New(path).Status(t.Context())
 		if err != nil || s.Redacted == isOwner {
 			t.Errorf("as the owner %v: redacted = %v, error = %v", isOwner, s.Redacted, err)
 		}

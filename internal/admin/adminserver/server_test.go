@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -158,7 +159,7 @@ func TestSocketIsMadeAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	for end := time.Now().Add(10 * time.Second); ; {
-		_, err := admin.NewClient(path).Status(t.Context())
+		_, err := adminclient.New(path).Status(t.Context())
 		if err == nil {
 			break
 		}
@@ -207,7 +208,7 @@ func TestForeignSocketSurvives(t *testing.T) {
 
 func TestStrangersAreRefused(t *testing.T) {
 	path, _ := serve(t, newFakeNode(), func(s *Server) { s.allowed = func(int) bool { return false } })
-	if _, err := admin.NewClient(path).Status(t.Context()); admin.KindOf(err) != admin.KindNotReached {
+	if _, err := adminclient.New(path).Status(t.Context()); admin.KindOf(err) != admin.KindNotReached {
 		t.Errorf("a stranger got %v, want no answer", err)
 	}
 }
@@ -249,7 +250,7 @@ func TestReadTimeout(t *testing.T) {
 		t.Errorf("half a request was carried out: %q", got)
 	}
 
-	_, err := admin.NewClient(path).Switchover(t.Context(), "b", 300*time.Millisecond)
+	_, err := adminclient.New(path).Switchover(t.Context(), "b", 300*time.Millisecond)
 	if admin.KindOf(err) != admin.KindTimeout {
 		t.Errorf("an order that takes six times the read timeout: %v, want %s", err, admin.KindTimeout)
 	}
@@ -259,7 +260,7 @@ func TestEventsStream(t *testing.T) {
 	node := newFakeNode()
 	path, stop := serve(t, node, func(s *Server) { s.stop = time.Hour }) // streams don't wait for that
 	var got []string
-	for e, err := range admin.NewClient(path).Events(t.Context()) {
+	for e, err := range adminclient.New(path).Events(t.Context()) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -276,14 +277,14 @@ func TestEventsStream(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	// The next stream begins with what the last event left.
-	for e, err := range admin.NewClient(path).Events(t.Context()) {
+	for e, err := range adminclient.New(path).Events(t.Context()) {
 		if err != nil || e.Type != admin.EventState || e.Role != admin.RoleSlave {
 			t.Errorf("the second stream begins with %+v, %v", e, err)
 		}
 		break
 	}
 	// A stream that is open does not keep Run from ending, and its reader is told.
-	next, done := pull(admin.NewClient(path).Events(t.Context()))
+	next, done := pull(adminclient.New(path).Events(t.Context()))
 	defer done()
 	if _, err := next(); err != nil {
 		t.Fatal(err)
@@ -300,7 +301,7 @@ func TestEventsStream(t *testing.T) {
 func TestEventsOutliveReadTimeout(t *testing.T) {
 	node := newFakeNode()
 	path, _ := serve(t, node, func(s *Server) { s.read = 50 * time.Millisecond })
-	next, done := pull(admin.NewClient(path).Events(t.Context()))
+	next, done := pull(adminclient.New(path).Events(t.Context()))
 	defer done()
 	if _, err := next(); err != nil {
 		t.Fatal(err)
@@ -338,7 +339,7 @@ func TestRunWaitsForHandlers(t *testing.T) {
 	path, stop := serve(t, node, func(s *Server) { s.stop = time.Nanosecond })
 	asked := make(chan error, 1)
 	go func() {
-		_, err := admin.NewClient(path).Switchover(t.Context(), "b", 0)
+		_, err := adminclient.New(path).Switchover(t.Context(), "b", 0)
 		asked <- err
 	}()
 	<-node.entered
@@ -456,7 +457,7 @@ func TestOtherUsersHaveFewConnections(t *testing.T) {
 	for range maxStrangers {
 		defer dial(t, path).Close()
 	}
-	if _, err := admin.NewClient(path).Status(t.Context()); err == nil {
+	if _, err := adminclient.New(path).Status(t.Context()); err == nil {
 		t.Errorf("there is no end of the connections that others may have")
 	}
 }
@@ -466,7 +467,7 @@ func TestOtherUsersHaveFewConnections(t *testing.T) {
 func TestOtherUsersAsk(t *testing.T) {
 	node := newFakeNode()
 	path, stop := serve(t, node, func(s *Server) { s.everybody, s.allowed = true, func(int) bool { return false } })
-	c := admin.NewClient(path)
+	c := adminclient.New(path)
 	if _, err := c.Status(t.Context()); err != nil {
 		t.Errorf("status: %v", err)
 	}

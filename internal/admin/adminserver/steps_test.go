@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
 
 // fakeSteps takes steps until one whose name is in fail.
@@ -215,7 +216,7 @@ func TestStepsRoute(t *testing.T) {
 func TestClientReport(t *testing.T) {
 	f := &fakeSteps{fence: &admin.StepsFence{Token: "00-aa", ForMs: 7}, fail: map[string]error{"bad": &admin.Error{Kind: admin.KindBusy, Detail: "no room", Mend: "wait"}}}
 	path, _ := serve(t, newFakeNode(), func(s *Server) { s.cfg.Steps = f })
-	c := admin.NewClient(path)
+	c := adminclient.New(path)
 	begun := admin.Step{ID: "m", Kind: admin.StepWorkflow, Step: "w", Phase: admin.StepStarted}
 	begun.SetPayload([]byte{0xff, 0})
 	plain := begun

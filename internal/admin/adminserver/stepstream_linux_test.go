@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
@@ -172,7 +173,7 @@ func TestStreamsAreLimited(t *testing.T) {
 			t.Fatalf("stream %d has the status %d", i, status)
 		}
 	}
-	if _, err := admin.NewClient(path).Report(t.Context(), 0); err != nil {
+	if _, err := adminclient.New(path).Report(t.Context(), 0); err != nil {
 		t.Errorf("a request without an upgrade: %v", err)
 	}
 }

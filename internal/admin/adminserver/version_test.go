@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/internal/report"
@@ -69,7 +70,7 @@ func (o *otherRelease) requested() []string {
 // callsTo returns a call of a Client and one of a FlowClient, each by its path.
 func callsTo(t *testing.T, h http.Handler) map[string]func() error {
 	client := clientOf(t, h)
-	engine := admin.NewFlowClient(client.Path())
+	engine := adminclient.NewFlowClient(client.Path())
 	t.Cleanup(engine.CloseIdleConnections)
 
 	return map[string]func() error{

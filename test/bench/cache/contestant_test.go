@@ -17,7 +17,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sys/unix"
 
-	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -67,7 +67,7 @@ func startOurs(t *testing.T) *contestant {
 	lab.Wait(t, "a master of "+name+" with two slaves in sync", time.Minute, func() bool {
 		paths, _ := filepath.Glob(filepath.Join(sockets, "interlok-ha", cluster, "*.sock"))
 		return slices.ContainsFunc(paths, func(path string) bool {
-			s, err := admin.NewClient(path).Status(t.Context())
+			s, err := adminclient.New(path).Status(t.Context())
 			return err == nil && len(s.Cache.InSync) == voters-1 && s.Cache.Commit == "disk"
 		})
 	})

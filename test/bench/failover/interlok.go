@@ -17,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
 	ha "github.com/interlok-ha/interlok-ha/node"
 
@@ -153,7 +154,7 @@ func (p interlok) ready(c *cluster) bool {
 func status(c *cluster, node int) (admin.Status, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	return admin.NewClient(filepath.Join(c.dir, "run", "interlok-ha", clusterName, name(node)+".sock")).Status(ctx)
+	return adminclient.New(filepath.Join(c.dir, "run", "interlok-ha", clusterName, name(node)+".sock")).Status(ctx)
 }
 
 // beat is when another instance heard it last.

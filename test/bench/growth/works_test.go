@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/profiler/folder"
 	"github.com/interlok-ha/interlok-ha/profiler/franz"
 	"github.com/interlok-ha/interlok-ha/profiler/natshook"
@@ -152,7 +152,7 @@ func consumeNATS(ctx context.Context, p *program, count int, done func()) error 
 }
 
 func requestStatus(ctx context.Context, _ *program, count int, done func()) error {
-	client := admin.NewClient(os.Getenv("INTERLOK_HA_SOCKET"))
+	client := adminclient.New(os.Getenv("INTERLOK_HA_SOCKET"))
 	for range count {
 		if _, err := client.Status(ctx); err != nil {
 			return err

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/bench/internal/rig"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
@@ -121,7 +121,7 @@ func (s *switcher) playTurn(t *testing.T, load heavyLoad, count int) {
 		starts := slave.Count("first-success")
 
 		began := time.Now()
-		if _, err := admin.NewClient(c.Socket(master.Name)).Switchover(t.Context(), "", time.Minute); err != nil {
+		if _, err := adminclient.New(c.Socket(master.Name)).Switchover(t.Context(), "", time.Minute); err != nil {
 			t.Fatal(err)
 		}
 		s.commands = append(s.commands, time.Since(began))

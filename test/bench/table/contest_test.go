@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/bench/internal/rig"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
@@ -64,7 +65,7 @@ func (c *contest) startCluster(name string, from *source) *side {
 		return len(s.Cache.InSync) == 2 && s.Cache.Commit == "disk"
 	})
 	s.firstTurn = c.group.firstTurn
-	s.slave = admin.NewClient(cluster.Socket(cluster.Others(master)[0].Name))
+	s.slave = adminclient.New(cluster.Socket(cluster.Others(master)[0].Name))
 	return s
 }
 

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/bench/table/internal/turn"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
@@ -26,7 +27,7 @@ type side struct {
 	// roots are the processes that count for this side, together with their descendants.
 	roots []int
 	// slave is nil for a peer.
-	slave *admin.Client
+	slave *adminclient.Client
 
 	requests, answers *os.File
 	// warm has the works that have been warmed up, with their numbers of callers.

@@ -19,6 +19,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/flow"
 	"github.com/interlok-ha/interlok-ha/ha"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -116,7 +117,7 @@ func (p *process) play(t *testing.T, l load) (r result) {
 // instance is a process that runs serve.
 type instance struct {
 	*process
-	api *admin.Client
+	api *adminclient.Client
 }
 
 type cluster []*instance
@@ -147,7 +148,7 @@ func startCluster(t *testing.T, settings ...string) (all cluster) {
 		)
 		cmd.Args = append(cmd.Args, settings...)
 		socket := filepath.Join(dir, "interlok-ha", clusterName, name+".sock")
-		all = append(all, &instance{spawn(t, cmd, "XDG_RUNTIME_DIR="+dir), admin.NewClient(socket)})
+		all = append(all, &instance{spawn(t, cmd, "XDG_RUNTIME_DIR="+dir), adminclient.New(socket)})
 	}
 	return all
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/witnesstest"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/machine"
@@ -128,7 +129,7 @@ func (c *cluster) putEntries(master string) {
 
 // reportMessages reports messages as the jar does. The open one is cut off in the producer "ship".
 func (c *cluster) reportMessages(master string) {
-	_, err := admin.NewClient(c.Socket(master)).Report(c.t.Context(), time.Minute,
+	_, err := adminclient.New(c.Socket(master)).Report(c.t.Context(), time.Minute,
 		admin.Step{ID: "done-report", Kind: "workflow", Step: "orders", Phase: "started"},
 		admin.Step{ID: "done-report", Kind: "workflow", Step: "orders", Phase: "completed"},
 		admin.Step{ID: "failed-report", Kind: "workflow", Step: "imports", Phase: "started"},

@@ -15,7 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/ha"
 	"github.com/interlok-ha/interlok-ha/instance"
-	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	_ "github.com/interlok-ha/interlok-ha/witness/postgres"
 )
@@ -77,7 +77,7 @@ func runInstance(clients, api string, set []string) error {
 		return err
 	}
 	go func() {
-		for e, err := range admin.NewClient(api).Events(context.Background()) {
+		for e, err := range adminclient.New(api).Events(context.Background()) {
 			log.Info("event", "type", e.Type, "state", e.State, "peer", e.Peer, "detail", e.Detail, "error", err)
 		}
 	}()

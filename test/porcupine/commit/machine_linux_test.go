@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/userdir"
 )
 
@@ -27,7 +28,7 @@ type machine struct {
 	disk    *disk
 	state   string // where the disk is mounted
 	clients string // socket of the Service
-	api     *admin.Client
+	api     *adminclient.Client
 	log     string
 	command []string
 
@@ -47,7 +48,7 @@ func newMachine(c *cluster, host int, set []string) *machine {
 		disk:    newDisk(time.Duration(4+6*(host%3)) * time.Millisecond), // the disks lag behind each other
 		state:   filepath.Join(run, "state"),
 		clients: filepath.Join(run, "clients"),
-		api:     admin.NewClient(api),
+		api:     adminclient.New(api),
 		log:     filepath.Join(c.dir, name+".log"),
 	}
 	must(c.t, os.MkdirAll(m.state, 0o700))

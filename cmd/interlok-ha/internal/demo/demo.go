@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/config"
-	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
 	"github.com/interlok-ha/interlok-ha/internal/socketdir"
 )
@@ -167,7 +167,7 @@ func newPlay(cfg Config, tell *teller, dir string) (*play, error) {
 	for _, name := range names {
 		socket := filepath.Join(dir, name+".sock")
 		p.cast[name] = &instance{
-			board: b, name: name, binary: binary, client: admin.NewClient(socket),
+			board: b, name: name, binary: binary, client: adminclient.New(socket),
 			args:   append([]string{"demo-node", socket, w.path}, settings(dir, name, cluster, network)...),
 			onView: p.viewed, onEnd: p.endedByItself, onLog: p.logged, onFound: p.found, onDone: p.finished,
 			onStep: p.progressed,

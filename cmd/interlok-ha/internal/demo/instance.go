@@ -16,6 +16,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/examples/orders/shop"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
 
 // keptLines is how many of an instance's last log lines are kept. They are printed if the demo fails.
@@ -30,7 +31,7 @@ type instance struct {
 	name    string
 	binary  string
 	args    []string // arguments, without the name of the binary
-	client  *admin.Client
+	client  *adminclient.Client
 	onView  func(*instance, admin.Event)  // called with each API event, under board.mu
 	onEnd   func(*instance)               // called if the process exits by itself, under board.mu
 	onLog   func(*instance, string)       // called with each log line

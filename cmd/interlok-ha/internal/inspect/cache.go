@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/escape"
 )
 
@@ -38,10 +39,10 @@ or to the run of a workflow, use interlok-ha messages.`,
 // cacheCommand sets up cmd as a `cache` subcommand, with flags to select the instance and the cache. The callback
 // receives the name of the selected cache, and the statistics. Without --cache, the statistics cover all caches.
 func (in *Inspector) cacheCommand(
-	cmd *cobra.Command, run func(cmd *cobra.Command, c *admin.Client, name string, s admin.CacheStats) error,
+	cmd *cobra.Command, run func(cmd *cobra.Command, c *adminclient.Client, name string, s admin.CacheStats) error,
 ) *cobra.Command {
 	var name string
-	in.instanceCommand(cmd, func(cmd *cobra.Command, c *admin.Client) error {
+	in.instanceCommand(cmd, func(cmd *cobra.Command, c *adminclient.Client) error {
 		s, err := c.CacheStats(cmd.Context())
 		if err != nil {
 			return err
@@ -101,7 +102,7 @@ terminal, and -o table, also show the state of the entry. If the entry is a
 message, they show its payload, with control characters escaped. The value of a
 message is binary, so use messages show ID to read or pipe its steps.`,
 		Args: cobra.ExactArgs(1),
-	}, func(cmd *cobra.Command, c *admin.Client, name string, _ admin.CacheStats) error {
+	}, func(cmd *cobra.Command, c *adminclient.Client, name string, _ admin.CacheStats) error {
 		item, err := c.CacheGet(cmd.Context(), name, cmd.Flags().Arg(0), orphan)
 		if err != nil {
 			return err
@@ -206,7 +207,7 @@ asynchronously.`,
   interlok-ha cache put order-17 done
   date | interlok-ha cache put last-run`,
 		Args: cobra.RangeArgs(1, 2),
-	}, func(cmd *cobra.Command, c *admin.Client, name string, _ admin.CacheStats) (err error) {
+	}, func(cmd *cobra.Command, c *adminclient.Client, name string, _ admin.CacheStats) (err error) {
 		key := cmd.Flags().Arg(0)
 		value := []byte(cmd.Flags().Arg(1))
 		if cmd.Flags().NArg() == 1 || string(value) == "-" {
@@ -234,7 +235,7 @@ func (in *Inspector) cacheRmCmd() *cobra.Command {
 the other keys are removed all the same. With several keys, JSON and YAML have
 a list of those that were removed.`,
 		Args: cobra.MinimumNArgs(1),
-	}, func(cmd *cobra.Command, c *admin.Client, name string, _ admin.CacheStats) error {
+	}, func(cmd *cobra.Command, c *adminclient.Client, name string, _ admin.CacheStats) error {
 		remove := func(key string) error { return c.CacheRemove(cmd.Context(), name, key, orphan, timeout) }
 		keys := cmd.Flags().Args()
 		if len(keys) == 1 {

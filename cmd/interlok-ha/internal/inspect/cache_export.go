@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
 
 func (in *Inspector) cacheExportCmd() *cobra.Command {
@@ -23,7 +24,7 @@ All entries are of one moment. To guard against losing the cluster, use backup.
 With --prefix, a selected run of a workflow is printed with its whole journal.`,
 		Example: `  interlok-ha cache export >cache.jsonl
   interlok-ha cache export --prefix stock/ >stock.jsonl`,
-	}, func(cmd *cobra.Command, c *admin.Client, _ string, s admin.CacheStats) error {
+	}, func(cmd *cobra.Command, c *adminclient.Client, _ string, s admin.CacheStats) error {
 		if s.Copy != nil && s.Copy.NoCopy {
 			return fmt.Errorf("%s keeps no copy of the cache, so the export would be empty; run it on the master, %s",
 				s.Instance, s.Copy.Of)
@@ -47,7 +48,7 @@ With --prefix, a selected run of a workflow is printed with its whole journal.`,
 
 // export prints the given caches, which are either a single one or all. All caches are requested at once, so that they
 // show the same moment.
-func export(ctx context.Context, c *admin.Client, caches []admin.NamedCache, out io.Writer) error {
+func export(ctx context.Context, c *adminclient.Client, caches []admin.NamedCache, out io.Writer) error {
 	if len(caches) == 1 {
 		return c.CacheExport(ctx, caches[0].Name, out)
 	}

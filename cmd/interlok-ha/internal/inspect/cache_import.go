@@ -19,6 +19,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
@@ -49,7 +50,7 @@ written since stays as it is. If the file shares no term with the cluster, only
 missing keys are added. Import such a file only once, because a second import
 brings back entries that were removed after the first.`,
 		Example: `  interlok-ha cache import <cache.jsonl`,
-	}, func(cmd *cobra.Command, c *admin.Client, _ string, before admin.CacheStats) (err error) {
+	}, func(cmd *cobra.Command, c *adminclient.Client, _ string, before admin.CacheStats) (err error) {
 		i := &importer{client: c, targetCache: cmd.Flag("cache").Value.String(), timeout: timeout}
 		input := bufio.NewReader(in.Stdin)
 		done := " written"
@@ -88,7 +89,7 @@ brings back entries that were removed after the first.`,
 
 // importer sends the lines of an export to the master, in batches.
 type importer struct {
-	client      *admin.Client
+	client      *adminclient.Client
 	targetCache string // name of the target cache, or "" for the one that each line names
 	timeout     time.Duration
 

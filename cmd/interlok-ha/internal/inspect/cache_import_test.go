@@ -21,6 +21,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -40,10 +41,10 @@ func madeCacheFile(t *testing.T) []byte {
 }
 
 // emptyCluster returns the client of an instance that accepts each imported line.
-func emptyCluster(t *testing.T) *admin.Client { return clusterWith(t, admin.CacheStats{}, nil) }
+func emptyCluster(t *testing.T) *adminclient.Client { return clusterWith(t, admin.CacheStats{}, nil) }
 
 // clusterWith is like emptyCluster, but the instance reports that log, and has that entry under each key.
-func clusterWith(t *testing.T, log admin.CacheStats, entry any) *admin.Client {
+func clusterWith(t *testing.T, log admin.CacheStats, entry any) *adminclient.Client {
 	socket := filepath.Join(system.SocketDir(t), "s")
 	listener, err := net.Listen("unix", socket)
 	must(t, err)
@@ -63,7 +64,7 @@ func clusterWith(t *testing.T, log admin.CacheStats, entry any) *admin.Client {
 	s.Listener = listener
 	s.Start()
 	t.Cleanup(s.Close)
-	return admin.NewClient(socket)
+	return adminclient.New(socket)
 }
 
 func TestImportAcceptsAnEarlyEndButWritesNothingAfterAReadError(t *testing.T) {

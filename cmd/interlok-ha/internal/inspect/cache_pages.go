@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
 
 // pageSize is how many entries are requested from the instance at once.
@@ -40,7 +41,7 @@ func fetchEntries(q admin.CacheQuery, limit int, request pageRequest) (admin.Cac
 // fetchPages requests pages until it has limit entries or there are no more, and joins them into one page.
 func fetchPages(q admin.CacheQuery, limit int, request pageRequest) (whole admin.CachePage, err error) {
 	whole.Entries = []admin.CacheEntry{} // without this, JSON would show null in place of an empty list
-	for p, err := range admin.Pages(q, func(q admin.CacheQuery) (admin.CachePage, error) {
+	for p, err := range adminclient.Pages(q, func(q admin.CacheQuery) (admin.CachePage, error) {
 		q.Limit = min(limit-len(whole.Entries), pageSize)
 		return request(q)
 	}) {

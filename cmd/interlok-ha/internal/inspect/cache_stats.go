@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
 
 func (in *Inspector) cacheStatsCmd() *cobra.Command {
@@ -22,7 +23,7 @@ func (in *Inspector) cacheStatsCmd() *cobra.Command {
 		Long: `Show the size of the caches, and how far each slave is behind the master. Each
 record of the log has the epoch of the master that wrote it. In protocol 3.3
 masters have no epochs, so the caches count epochs of their own.`,
-	}, func(_ *cobra.Command, _ *admin.Client, _ string, s admin.CacheStats) error {
+	}, func(_ *cobra.Command, _ *adminclient.Client, _ string, s admin.CacheStats) error {
 		return in.Print(s, func(out *screen.Page) { printCaches(out, s) })
 	})
 }
@@ -129,7 +130,7 @@ one anew. The cache stays in use meanwhile. Exit code 0: all copies are equal;
 1: they differ, or a file is damaged; 3: not all instances answered, and the
 other copies are equal. An instance that was stopped gracefully is not asked.`,
 		PreRun: in.ReserveExitCode1,
-	}, func(cmd *cobra.Command, c *admin.Client, name string, _ admin.CacheStats) error {
+	}, func(cmd *cobra.Command, c *adminclient.Client, name string, _ admin.CacheStats) error {
 		var all cache.Comparison
 		err := c.CacheVerify(cmd.Context(), name, &all)
 		// Each error exits with 3, because 1 would mean that the copies differ.

@@ -9,6 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
 
 // changeLine has columns of fixed widths, because a line is printed before the next one is known.
@@ -26,7 +27,7 @@ With --from the watch begins where a listing ended, so that no change falls
 between the two. cache ls -o json has the position.`,
 		Example: `  interlok-ha cache ls --all -o json >list.json
   interlok-ha cache watch --from "$(jq -r .position list.json)"`,
-	}, func(cmd *cobra.Command, c *admin.Client, name string, _ admin.CacheStats) error {
+	}, func(cmd *cobra.Command, c *adminclient.Client, name string, _ admin.CacheStats) error {
 		if cmd.Flags().Changed("from") && from == "" {
 			return cli.UsageError("--from is empty", "cache ls -o json has the position")
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
 
 // Inspector has what the subcommands need from the program.
@@ -17,7 +18,7 @@ type Inspector struct {
 	Stdin io.Reader
 	// AddInstanceFlags adds the flags that select an instance, and Connect returns a client for that instance.
 	AddInstanceFlags func(*cobra.Command)
-	Connect          func(*cobra.Command) (*admin.Client, error)
+	Connect          func(*cobra.Command) (*adminclient.Client, error)
 	// ReserveExitCode1 is the PreRun hook of a subcommand whose exit code 1 has a meaning of its own, such as "the
 	// copies differ". It makes errors exit with 3 instead.
 	ReserveExitCode1 func(*cobra.Command, []string)
@@ -26,7 +27,7 @@ type Inspector struct {
 }
 
 // instanceCommand sets up cmd as a subcommand that connects to an instance.
-func (in *Inspector) instanceCommand(cmd *cobra.Command, run func(*cobra.Command, *admin.Client) error) *cobra.Command {
+func (in *Inspector) instanceCommand(cmd *cobra.Command, run func(*cobra.Command, *adminclient.Client) error) *cobra.Command {
 	in.AddInstanceFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := in.Connect(cmd)

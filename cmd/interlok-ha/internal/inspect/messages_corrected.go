@@ -6,12 +6,13 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
 // listEffectsOfOpenParts prints the completed effects that a corrected retry lets run again. A message lists only the
 // parts that are not done.
-func (in *Inspector) listEffectsOfOpenParts(ctx context.Context, c *admin.Client, of admin.MessageRef) error {
+func (in *Inspector) listEffectsOfOpenParts(ctx context.Context, c *adminclient.Client, of admin.MessageRef) error {
 	m, err := c.Message(ctx, of, true)
 	if err != nil {
 		return err

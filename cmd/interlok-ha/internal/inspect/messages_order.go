@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
 
 // changesAtOnce is how many messages are changed in parallel, so that they share commits.
@@ -43,7 +44,7 @@ func (s *selected) describe(m admin.Message) {
 // descendants, because a parent would mistake the cancel of its child for a failure. At one depth, the groups follow
 // the ranks.
 func (change messageChange) batches(
-	ctx context.Context, c *admin.Client, all []selected,
+	ctx context.Context, c *adminclient.Client, all []selected,
 ) (groups [][]admin.MessageRef, _ error) {
 	// Finding the turns costs a request for each id, and a list of all stopped runs. Most clusters need neither.
 	overview, err := overviewFor(ctx, c, all)
@@ -112,7 +113,7 @@ func announceMore(groups [][]admin.MessageRef) [][]admin.MessageRef {
 
 // overviewFor returns a page that says whether the cache has order keys, and whether it is a slave's copy. The page is
 // empty for a single message, which needs no order.
-func overviewFor(ctx context.Context, c *admin.Client, all []selected) (admin.MessagePage, error) {
+func overviewFor(ctx context.Context, c *adminclient.Client, all []selected) (admin.MessagePage, error) {
 	if len(all) < 2 {
 		return admin.MessagePage{}, nil
 	}
@@ -122,7 +123,7 @@ func overviewFor(ctx context.Context, c *admin.Client, all []selected) (admin.Me
 // lookUpGiven reads the parents and turns of the messages that were given by their ids. On a master without order
 // keys, it reads only those that can have a parent. It fails if a slave's copy lacks a message, because the master may
 // have that message, and would change it out of order.
-func lookUpGiven(ctx context.Context, c *admin.Client, all []selected, overview admin.MessagePage) error {
+func lookUpGiven(ctx context.Context, c *adminclient.Client, all []selected, overview admin.MessagePage) error {
 	isSlave := overview.Copy != nil
 
 	for batch := range slices.Chunk(all, changesAtOnce) {
@@ -164,7 +165,7 @@ func notInCopy(id, master string) error {
 
 // ancestry reads the stored parents of runs from an instance.
 type ancestry struct {
-	client *admin.Client
+	client *adminclient.Client
 	depths map[string]int // These are the results of depthBelow, so that each parent is requested once.
 	err    error          // This error has made a result unreliable.
 
@@ -172,7 +173,7 @@ type ancestry struct {
 	selected map[string]*selected // These are the selected runs, by their keys.
 }
 
-func newAncestry(c *admin.Client, all []selected) *ancestry {
+func newAncestry(c *adminclient.Client, all []selected) *ancestry {
 	a := &ancestry{client: c, depths: map[string]int{}, parents: map[string]string{}, selected: map[string]*selected{}}
 	for i, s := range all {
 		if s.runKey != "" {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -139,7 +140,7 @@ func TestChangeWithoutOrderKeysReadsOnlyOneMessage(t *testing.T) {
 }
 
 func TestFailedLookUpStillReportsThatNothingWasChanged(t *testing.T) {
-	absent := admin.NewClient(system.SocketDir(t) + "/s")
+	absent := adminclient.New(system.SocketDir(t) + "/s")
 	for _, command := range []string{"cancel", "retry"} {
 		out, _, err := runWith(absent, "json", command, "a", "b")
 		if out != "[]\n" || err == nil || !strings.Contains(err.Error(), "0 of 2 messages were changed") {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -76,7 +77,7 @@ func runAgainst(t *testing.T, instance http.HandlerFunc, format string, args ...
 }
 
 // clientOf returns a client of an instance that answers until the test ends.
-func clientOf(t *testing.T, instance http.HandlerFunc) *admin.Client {
+func clientOf(t *testing.T, instance http.HandlerFunc) *adminclient.Client {
 	dir := system.SocketDir(t)
 	listener, err := net.Listen("unix", filepath.Join(dir, "s"))
 	must(t, err)
@@ -85,16 +86,16 @@ func clientOf(t *testing.T, instance http.HandlerFunc) *admin.Client {
 	s.Listener = listener
 	s.Start()
 	t.Cleanup(s.Close)
-	return admin.NewClient(dir + "/s")
+	return adminclient.New(dir + "/s")
 }
 
 // runWith runs a subcommand of messages with this client.
-func runWith(c *admin.Client, format string, args ...string) (stdout, stderr string, _ error) {
+func runWith(c *adminclient.Client, format string, args ...string) (stdout, stderr string, _ error) {
 	var out, notes strings.Builder
 	in := Inspector{
 		Printer:          &screen.Printer{Out: &out, Err: &notes, Format: format, Getenv: os.Getenv},
 		AddInstanceFlags: func(*cobra.Command) {},
-		Connect:          func(*cobra.Command) (*admin.Client, error) { return c, nil },
+		Connect:          func(*cobra.Command) (*adminclient.Client, error) { return c, nil },
 	}
 	cmd := in.MessagesCmd()
 	cmd.SetArgs(args)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
@@ -20,7 +21,7 @@ func (in *Inspector) messagesWorkflowsCmd() *cobra.Command {
 is due next. The messages that hooks report count too, as IN-FLIGHT until they
 end. What has ended counts until the cache evicts it. An empty column is left
 out.`,
-	}, func(cmd *cobra.Command, c *admin.Client) error {
+	}, func(cmd *cobra.Command, c *adminclient.Client) error {
 		l, err := c.Workflows(cmd.Context(), false)
 		if err != nil {
 			return err

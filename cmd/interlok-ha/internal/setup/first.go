@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -76,17 +77,17 @@ func SettingsOf(root, cluster string) string {
 //
 // The caller need not be allowed to read the settings, because a later cluster is also recognised by its folder in
 // SystemDir. root is "/", except in tests.
-func OfFirstCluster(root string, running []admin.Found) []admin.Found {
+func OfFirstCluster(root string, running []adminclient.Found) []adminclient.Found {
 	first, isSetUp := FirstCluster(root)
 	if !isSetUp {
 		return running
 	}
 
-	isOther := func(f admin.Found) bool { return f.Cluster != first }
+	isOther := func(f adminclient.Found) bool { return f.Cluster != first }
 	if named := slices.DeleteFunc(slices.Clone(running), isOther); len(named) > 0 {
 		return named
 	}
-	return slices.DeleteFunc(slices.Clone(running), func(f admin.Found) bool {
+	return slices.DeleteFunc(slices.Clone(running), func(f adminclient.Found) bool {
 		return exists(filepath.Join(root, SystemDir, f.Cluster))
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/config"
-	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
 
 func settingsWith(t *testing.T, pairs ...string) *config.Settings {
@@ -90,9 +90,9 @@ func TestSubcommandsMeanTheFirstCluster(t *testing.T) {
 		root := t.TempDir()
 		put(t, filepath.Join(root, SystemDir, SettingsFile), tt.settings)
 		put(t, filepath.Join(root, SystemDir, "mail", SettingsFile), "")
-		var running []admin.Found
+		var running []adminclient.Found
 		for name := range strings.FieldsSeq(tt.running) {
-			running = append(running, admin.Found{Cluster: name})
+			running = append(running, adminclient.Found{Cluster: name})
 		}
 		got := ""
 		for _, f := range OfFirstCluster(root, running) {

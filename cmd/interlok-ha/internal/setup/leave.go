@@ -11,6 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 	"github.com/interlok-ha/interlok-ha/internal/units"
@@ -22,7 +23,7 @@ type Leave struct {
 	Settings *config.Settings // Settings is nil if the file is gone, or was never used.
 	// Service has the properties of the service that reads File, or is nil if there is none.
 	Service      map[string]string
-	Instance     *admin.Client // Instance is nil if no instance runs.
+	Instance     *adminclient.Client // Instance is nil if no instance runs.
 	Purge, Force bool
 
 	standing standing

@@ -8,6 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
@@ -29,7 +30,7 @@ type standing struct {
 }
 
 // standingOf finds the role of this machine from its state directory, and from its instance, which may be nil.
-func standingOf(ctx context.Context, settings *config.Settings, instance *admin.Client) standing {
+func standingOf(ctx context.Context, settings *config.Settings, instance *adminclient.Client) standing {
 	s := standing{name: settings.Name, machinesNeeded: max(1, settings.Election.Quorum)}
 	s.target = shell.TargetOf(settings.Cluster, settings.File())
 

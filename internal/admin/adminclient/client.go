@@ -1,4 +1,4 @@
-package admin
+package adminclient
 
 import (
 	"bytes"
@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
@@ -30,7 +31,7 @@ const maxAnswer = 16 << 20
 
 // Client calls the API of one instance. It keeps no connection open between calls, so it need not be closed.
 // If ctx has no deadline, an operation such as a switchover may take as long as the instance needs. But if
-// the instance answers nothing at all for 5 s, the call fails with an [Error] of KindNotReached. A Client is
+// the instance answers nothing at all for 5 s, the call fails with an [admin.Error] of KindNotReached. A Client is
 // safe for concurrent use.
 //
 // If the instance is too old for this build, each call but Status fails with an error that names both versions.
@@ -41,8 +42,8 @@ type Client struct {
 	patience time.Duration // how long the instance may answer nothing at all while it carries out an operation
 }
 
-// NewClient returns a client for the socket at path. It does not connect yet.
-func NewClient(path string) *Client {
+// New returns a client for the socket at path. It does not connect yet.
+func New(path string) *Client {
 	return &Client{path: path, patience: answerTimeout, greeting: new(report.Greeting), http: &http.Client{
 		Transport: &http.Transport{
 			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -61,19 +62,19 @@ func (c *Client) Path() string { return c.path }
 func (c *Client) name() string { return strings.TrimSuffix(filepath.Base(c.path), socketSuffix) }
 
 // Status returns the status of the instance, and what it knows about the other instances.
-func (c *Client) Status(ctx context.Context) (Status, error) {
-	return call[Status](ctx, c, http.MethodGet, "/v1/status", nil)
+func (c *Client) Status(ctx context.Context) (admin.Status, error) {
+	return call[admin.Status](ctx, c, http.MethodGet, "/v1/status", nil)
 }
 
 // Switchover transfers mastership to the named instance, or to the best successor if the name is empty. It
 // waits until the old master receives the new master's heartbeat, and returns the new master's name. A zero
 // timeout selects the instance's default.
 func (c *Client) Switchover(ctx context.Context, to string, timeout time.Duration) (master string, err error) {
-	body := SwitchoverBody{To: &to, TimeoutMs: timeoutMs(timeout)}
+	body := admin.SwitchoverBody{To: &to, TimeoutMs: timeoutMs(timeout)}
 	if to == "" {
 		body.To = nil
 	}
-	answer, err := call[SwitchoverAnswer](ctx, c, http.MethodPost, "/v1/switchover", body)
+	answer, err := call[admin.SwitchoverAnswer](ctx, c, http.MethodPost, "/v1/switchover", body)
 	return answer.Master, err
 }
 
@@ -87,29 +88,29 @@ func timeoutMs(timeout time.Duration) int64 {
 }
 
 // Resume lets the instance become master again after Drain.
-func (c *Client) Resume(ctx context.Context) (Status, error) {
-	return call[Status](ctx, c, http.MethodPost, "/v1/resume", struct{}{})
+func (c *Client) Resume(ctx context.Context) (admin.Status, error) {
+	return call[admin.Status](ctx, c, http.MethodPost, "/v1/resume", struct{}{})
 }
 
 // Promote makes the instance claim mastership. With force it does so even without the votes of a
 // majority.
-func (c *Client) Promote(ctx context.Context, force bool) (Status, error) {
-	return call[Status](ctx, c, http.MethodPost, "/v1/promote", PromoteBody{Force: force})
+func (c *Client) Promote(ctx context.Context, force bool) (admin.Status, error) {
+	return call[admin.Status](ctx, c, http.MethodPost, "/v1/promote", admin.PromoteBody{Force: force})
 }
 
 // Maintenance suspends takeovers in the whole cluster for the given duration. Zero ends the suspension.
-func (c *Client) Maintenance(ctx context.Context, d time.Duration) (Status, error) {
-	body := MaintenanceBody{}
+func (c *Client) Maintenance(ctx context.Context, d time.Duration) (admin.Status, error) {
+	body := admin.MaintenanceBody{}
 	if d > 0 {
-		body = MaintenanceBody{On: true, For: d.String()}
+		body = admin.MaintenanceBody{On: true, For: d.String()}
 	}
-	return call[Status](ctx, c, http.MethodPost, "/v1/maintenance", body)
+	return call[admin.Status](ctx, c, http.MethodPost, "/v1/maintenance", body)
 }
 
 // Forget removes the named instance from the voters if its heartbeats have stopped. If several instances have
 // that name, this applies to each. Call it only for an instance that will not return.
-func (c *Client) Forget(ctx context.Context, name string) (Status, error) {
-	return call[Status](ctx, c, http.MethodPost, "/v1/forget", ForgetBody{name})
+func (c *Client) Forget(ctx context.Context, name string) (admin.Status, error) {
+	return call[admin.Status](ctx, c, http.MethodPost, "/v1/forget", admin.ForgetBody{Name: name})
 }
 
 // Wait blocks until the instance becomes master, and returns the environment variables for the new term. It
@@ -127,8 +128,8 @@ func (c *Client) Wait(ctx context.Context) (env map[string]string, err error) {
 
 // Events streams the events of the instance. The first event contains the current state. When ctx ends, the
 // sequence ends without an error. When the instance stops or the reader is too slow, it ends with an error.
-func (c *Client) Events(ctx context.Context) iter.Seq2[Event, error] {
-	return stream[Event](ctx, c, "/v1/events", "events")
+func (c *Client) Events(ctx context.Context) iter.Seq2[admin.Event, error] {
+	return stream[admin.Event](ctx, c, "/v1/events", "events")
 }
 
 // call sends one request and decodes its answer.
@@ -185,9 +186,9 @@ func (c *Client) do(ctx context.Context, method, path string, body any, read fun
 	if resp.StatusCode == http.StatusOK {
 		return read(resp.Body)
 	}
-	var p Problem
+	var p admin.Problem
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&p); err != nil || p.Detail == "" {
-		return &Error{Kind: KindInternal, Detail: fmt.Sprintf("the instance answered %s to %s", resp.Status, path), Err: err}
+		return &admin.Error{Kind: admin.KindInternal, Detail: fmt.Sprintf("the instance answered %s to %s", resp.Status, path), Err: err}
 	}
 	e := errorOf(p, resp.Header)
 	if p.Taken != nil {
@@ -232,8 +233,18 @@ func (c *Client) noResponseError(err error) error {
 	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("given up: %w", err)
 	case errors.Is(err, errSilent), errors.Is(err, context.DeadlineExceeded):
-		return &Error{Kind: KindNotReached, Detail: fmt.Sprintf("no answer in time from %s on %s", c.name(), c.path),
+		return &admin.Error{Kind: admin.KindNotReached, Detail: fmt.Sprintf("no answer in time from %s on %s", c.name(), c.path),
 			Mend: "check whether its process is stopped (kill -CONT lets it continue), or the machine overloaded; the request may still be carried out", Err: err}
 	}
-	return &Error{Kind: KindNotReached, Detail: fmt.Sprintf("no instance answers on %s: %v", c.path, Cause(err)), Err: err}
+	return &admin.Error{Kind: admin.KindNotReached, Detail: fmt.Sprintf("no instance answers on %s: %v", c.path, admin.Cause(err)), Err: err}
+}
+
+// History returns the terms of all masters.
+func (c *Client) History(ctx context.Context) (admin.History, error) {
+	return call[admin.History](ctx, c, http.MethodGet, "/v1/history", nil)
+}
+
+// Profile returns the times of the master's workflows and steps. A slave fetches them from the master.
+func (c *Client) Profile(ctx context.Context) (admin.Profile, error) {
+	return call[admin.Profile](ctx, c, http.MethodGet, "/v1/profile", nil)
 }

@@ -1,4 +1,4 @@
-package admin
+package adminclient
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/report"
 )
@@ -30,7 +31,7 @@ func NewFlowClient(path string) *FlowClient {
 			return new(net.Dialer).DialContext(ctx, "unix", path)
 		},
 		MaxIdleConnsPerHost: 64,
-		IdleConnTimeout:     IdleTimeout / 2,
+		IdleConnTimeout:     admin.IdleTimeout / 2,
 	}}}
 }
 
@@ -39,43 +40,43 @@ func (c *FlowClient) CloseIdleConnections() { c.http.CloseIdleConnections() }
 
 // Start stores a run unless it exists, and returns once it is committed.
 func (c *FlowClient) Start(ctx context.Context, r flowapi.Run) error {
-	return c.post(ctx, FlowStart+"?timeoutMs=30000", r, func(d *json.Decoder) error { return d.Decode(&r) })
+	return c.post(ctx, admin.FlowStart+"?timeoutMs=30000", r, func(d *json.Decoder) error { return d.Decode(&r) })
 }
 
 // Send stores a signal, and returns once it is committed.
 func (c *FlowClient) Send(ctx context.Context, s flowapi.Signal) error {
-	return c.post(ctx, FlowSend+"?timeoutMs=30000", s, func(d *json.Decoder) error { return d.Decode(&s) })
+	return c.post(ctx, admin.FlowSend+"?timeoutMs=30000", s, func(d *json.Decoder) error { return d.Decode(&s) })
 }
 
 // Wait returns the state of a run once it has ended, or after some seconds.
 func (c *FlowClient) Wait(ctx context.Context, r flowapi.Run) (o flowapi.Outcome, err error) {
-	err = c.post(ctx, FlowWait, r, func(d *json.Decoder) error { return d.Decode(&o) })
+	err = c.post(ctx, admin.FlowWait, r, func(d *json.Decoder) error { return d.Decode(&o) })
 	return o, err
 }
 
 // State returns a run with its completed steps.
 func (c *FlowClient) State(ctx context.Context, r flowapi.Run) (s flowapi.RunState, err error) {
-	err = c.post(ctx, FlowState, r, func(d *json.Decoder) error { return d.Decode(&s) })
+	err = c.post(ctx, admin.FlowState, r, func(d *json.Decoder) error { return d.Decode(&s) })
 	return s, err
 }
 
 // List returns the runs that match q.
 func (c *FlowClient) List(ctx context.Context, q flowapi.RunQuery) (l flowapi.RunList, err error) {
-	err = c.post(ctx, FlowList+"?timeoutMs=30000", q, func(d *json.Decoder) error { return d.Decode(&l) })
+	err = c.post(ctx, admin.FlowList+"?timeoutMs=30000", q, func(d *json.Decoder) error { return d.Decode(&l) })
 	return l, err
 }
 
 // CancelOnce cancels a run, and returns once that is committed. It can be repeated.
 func (c *FlowClient) CancelOnce(ctx context.Context, r flowapi.Run) (a flowapi.Cancellation, err error) {
-	err = c.post(ctx, FlowCancel+"?timeoutMs=30000", r, func(d *json.Decoder) error { return d.Decode(&a) })
+	err = c.post(ctx, admin.FlowCancel+"?timeoutMs=30000", r, func(d *json.Decoder) error { return d.Decode(&a) })
 	return a, err
 }
 
 // Report records the progress of an attempt. It repeats the request until the instance answers or ctx ends.
 func (c *FlowClient) Report(ctx context.Context, r flowapi.Report) (a flowapi.Answer, err error) {
 	for {
-		err = c.post(ctx, FlowReport, r, func(d *json.Decoder) error { return d.Decode(&a) })
-		if KindOf(err) != KindNotReached || !retryPause(ctx) {
+		err = c.post(ctx, admin.FlowReport, r, func(d *json.Decoder) error { return d.Decode(&a) })
+		if admin.KindOf(err) != admin.KindNotReached || !retryPause(ctx) {
 			return a, err
 		}
 	}
@@ -83,7 +84,7 @@ func (c *FlowClient) Report(ctx context.Context, r flowapi.Report) (a flowapi.An
 
 // Work calls send for each task, until ctx or the term ends.
 func (c *FlowClient) Work(ctx context.Context, w flowapi.Work, send func(flowapi.Task) error) error {
-	return c.post(ctx, FlowWork, w, func(d *json.Decoder) error {
+	return c.post(ctx, admin.FlowWork, w, func(d *json.Decoder) error {
 		for {
 			var t flowapi.Task
 			if err := d.Decode(&t); errors.Is(err, io.EOF) {
@@ -119,7 +120,7 @@ func (c *FlowClient) post(ctx context.Context, path string, body any, read func(
 
 	for {
 		err := c.postOnce(ctx, path, flowHeader(body), b.Bytes(), read)
-		if KindOf(err) != KindBusy || !retryPause(ctx) {
+		if admin.KindOf(err) != admin.KindBusy || !retryPause(ctx) {
 			return err
 		}
 	}
@@ -128,7 +129,7 @@ func (c *FlowClient) post(ctx context.Context, path string, body any, read func(
 // flowHeader returns the header of the request with this body.
 func flowHeader(body any) http.Header {
 	header := http.Header{}
-	header.Set("User-Agent", FlowUserAgent)
+	header.Set("User-Agent", admin.FlowUserAgent)
 
 	if run, ok := body.(flowapi.Run); ok && run.Compare {
 		header.Set(flowapi.CompareHeader, flowapi.CompareInput)
@@ -173,12 +174,12 @@ func (c *FlowClient) postOnce(
 }
 
 func (c *FlowClient) notReached(err error) error {
-	return &Error{Kind: KindNotReached, Detail: fmt.Sprintf("no answer on %s: %v", c.path, Cause(err)), Err: err}
+	return &admin.Error{Kind: admin.KindNotReached, Detail: fmt.Sprintf("no answer on %s: %v", c.path, admin.Cause(err)), Err: err}
 }
 
 // flowError decodes the error in the body of a response.
 func flowError(resp *http.Response, body *json.Decoder) error {
-	p := Problem{Kind: KindInternal, Detail: "the instance answered " + resp.Status}
+	p := admin.Problem{Kind: admin.KindInternal, Detail: "the instance answered " + resp.Status}
 	_ = body.Decode(&p) // without a body, the error reports only the status
 	return errorOf(p, resp.Header)
 }

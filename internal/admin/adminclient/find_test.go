@@ -1,4 +1,4 @@
-package admin
+package adminclient
 
 import (
 	"net"
@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -30,7 +31,7 @@ func TestFind(t *testing.T) {
 	find := func(cluster, name string) string {
 		f, err := Find(dir, cluster, name)
 		if err != nil {
-			return string(KindOf(err)) + ": " + err.Error()
+			return string(admin.KindOf(err)) + ": " + err.Error()
 		}
 		if f.Path != socketPath(dir, f.Cluster, f.Name) {
 			t.Errorf("found %+v", f)

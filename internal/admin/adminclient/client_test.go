@@ -1,6 +1,6 @@
 //go:build unix
 
-package admin
+package adminclient
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -26,7 +27,7 @@ func TestClientGivesUp(t *testing.T) {
 	defer l.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if _, err := NewClient(path).Status(ctx); KindOf(err) != KindNotReached || !strings.Contains(err.Error(), "in time") {
+	if _, err := New(path).Status(ctx); admin.KindOf(err) != admin.KindNotReached || !strings.Contains(err.Error(), "in time") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -40,7 +41,7 @@ func TestClientGivesUpOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	c, ctx := NewClient(path), t.Context()
+	c, ctx := New(path), t.Context()
 	c.patience = 100 * time.Millisecond
 	for name, order := range map[string]func() error{
 		"drain":      func() error { _, err := c.Drain(ctx, false); return err },
@@ -54,7 +55,7 @@ func TestClientGivesUpOrder(t *testing.T) {
 		},
 	} {
 		err := order()
-		if e, ok := errors.AsType[*Error](err); !ok || e.Kind != KindNotReached || !strings.HasPrefix(e.Detail, "no answer in time from a ") || !strings.Contains(e.Mend, "kill -CONT") {
+		if e, ok := errors.AsType[*admin.Error](err); !ok || e.Kind != admin.KindNotReached || !strings.HasPrefix(e.Detail, "no answer in time from a ") || !strings.Contains(e.Mend, "kill -CONT") {
 			t.Errorf("%s: %#v", name, err)
 		}
 	}
@@ -63,7 +64,7 @@ func TestClientGivesUpOrder(t *testing.T) {
 // An order takes its time while the instance lives.
 func TestClientWaits(t *testing.T) {
 	system.MostlyWaits(t)
-	c := NewClient(filepath.Join(system.SocketDir(t), "a.sock"))
+	c := New(filepath.Join(system.SocketDir(t), "a.sock"))
 	c.patience = time.Second
 
 	l, err := net.Listen("unix", c.Path())
@@ -71,7 +72,7 @@ func TestClientWaits(t *testing.T) {
 		t.Fatal(err)
 	}
 	instance := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		AnnounceRelease(w.Header())
+		admin.AnnounceRelease(w.Header())
 		if r.URL.Path == "/v1/switchover" {
 			time.Sleep(3 * c.patience / 2)
 		}

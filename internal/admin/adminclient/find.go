@@ -1,4 +1,4 @@
-package admin
+package adminclient
 
 import (
 	"cmp"
@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // socketSuffix is the end of each socket's file name.
@@ -37,7 +39,7 @@ func Find(dir, cluster, name string) (Found, error) {
 		return all[0], nil
 	}
 	if len(all) > 1 {
-		return Found{}, &Error{Kind: KindAmbiguous, Detail: fmt.Sprintf("%d instances answer here: %s", len(all), namesOf(all)),
+		return Found{}, &admin.Error{Kind: admin.KindAmbiguous, Detail: fmt.Sprintf("%d instances answer here: %s", len(all), namesOf(all)),
 			Mend: "choose one with --instance NAME, and --cluster CLUSTER if two have that name"}
 	}
 	mend := "start one with `interlok-ha run`, or give its --socket PATH"
@@ -45,7 +47,7 @@ func Find(dir, cluster, name string) (Found, error) {
 		mend = "these instances run here: " + namesOf(others)
 	}
 	place := socketPath(dir, cmp.Or(cluster, "*"), cmp.Or(name, "*"))
-	return Found{}, &Error{Kind: KindNotReached, Detail: "no instance runs here: none answers on " + place, Mend: mend}
+	return Found{}, &admin.Error{Kind: admin.KindNotReached, Detail: "no instance runs here: none answers on " + place, Mend: mend}
 }
 
 func namesOf(all []Found) string {
@@ -99,7 +101,7 @@ const fresh = 2 * time.Second
 // checkAlive reports whether an instance listens on the socket at path. As a side effect, it removes the
 // socket file if the instance is certainly dead.
 func checkAlive(path string) bool {
-	alive, err := IsListening(path)
+	alive, err := admin.IsListening(path)
 	if err != nil || alive {
 		return alive
 	}
@@ -110,5 +112,5 @@ func checkAlive(path string) bool {
 }
 
 func notReached(err error) error {
-	return &Error{Kind: KindNotReached, Detail: fmt.Sprintf("look for instances: %v", err), Err: err}
+	return &admin.Error{Kind: admin.KindNotReached, Detail: fmt.Sprintf("look for instances: %v", err), Err: err}
 }

@@ -1,4 +1,4 @@
-package admin
+package adminclient
 
 import (
 	"context"
@@ -6,28 +6,31 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strconv"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // Messages returns the q.Limit messages that match q and were changed last. If the limit is 0, the instance chooses it.
-func (c *Client) Messages(ctx context.Context, q MessageQuery) (MessagePage, error) {
-	all := []Message{}
-	p, err := c.WalkMessages(ctx, q, func(m Message) { all = append(all, m) })
+func (c *Client) Messages(ctx context.Context, q admin.MessageQuery) (admin.MessagePage, error) {
+	all := []admin.Message{}
+	p, err := c.WalkMessages(ctx, q, func(m admin.Message) { all = append(all, m) })
 	p.Messages = all
 	return p, err
 }
 
 // WalkMessages is like [Client.Messages], but passes the messages to visit, and keeps none. visit must not block,
 // because the instance disconnects a slow reader.
-func (c *Client) WalkMessages(ctx context.Context, q MessageQuery, visit func(Message)) (p MessagePage, err error) {
-	first := q.requestPath(MessagesPath, "limit", min(q.Limit, MaxMessages))
+func (c *Client) WalkMessages(ctx context.Context, q admin.MessageQuery, visit func(admin.Message)) (p admin.MessagePage, err error) {
+	first := messageQueryPath(q, admin.MessagesPath, "limit", min(q.Limit, admin.MaxMessages))
 	err = c.readMessages(ctx, first, func(d *json.Decoder) error { return d.Decode(&p) })
 	if err != nil {
 		return p, err
 	}
 
 	page := p.Messages
-	p.Messages = []Message{}
+	p.Messages = []admin.Message{}
 	if len(page) >= min(p.Matches, q.Limit) {
 		for _, m := range page {
 			visit(m)
@@ -36,22 +39,22 @@ func (c *Client) WalkMessages(ctx context.Context, q MessageQuery, visit func(Me
 	}
 
 	// One page is too short for the limit, so fetch the messages as a stream.
-	n, err := c.streamMessages(ctx, q.requestPath(MessagesAll, "newest", q.Limit), visit)
+	n, err := c.streamMessages(ctx, messageQueryPath(q, admin.MessagesAll, "newest", q.Limit), visit)
 	if p.Matches <= q.Limit { // the stream is newer than the first page, and has all matches
 		p.Matches = n
 	}
 	return p, err
 }
 
-// requestPath returns the path of a route with the filters of q, and with further parameters as for withQuery.
-func (q MessageQuery) requestPath(route string, more ...any) string {
+// messageQueryPath returns the path of a route with the filters of q, and with further parameters as for withQuery.
+func messageQueryPath(q admin.MessageQuery, route string, more ...any) string {
 	return withQuery(route, append(more, "state", q.State, "workflow", q.Workflow, "search", q.Search,
 		"olderMs", q.OlderMs, "newerMs", q.NewerMs, "phase", q.Phase, "deep", q.Deep, "orderKey", q.OrderKey)...)
 }
 
 // streamMessages reads a stream of messages, and returns their number. It times out only when no message has arrived
 // for readTime.
-func (c *Client) streamMessages(ctx context.Context, path string, visit func(Message)) (n int, _ error) {
+func (c *Client) streamMessages(ctx context.Context, path string, visit func(admin.Message)) (n int, _ error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	idle := time.AfterFunc(readTime, func() { cancel(context.DeadlineExceeded) })
@@ -59,7 +62,7 @@ func (c *Client) streamMessages(ctx context.Context, path string, visit func(Mes
 
 	err := c.do(ctx, http.MethodGet, path, nil, func(r io.Reader) error {
 		for in := json.NewDecoder(r); ; n++ {
-			var m Message
+			var m admin.Message
 			if err := in.Decode(&m); errors.Is(err, io.EOF) {
 				return nil
 			} else if err != nil {
@@ -73,9 +76,9 @@ func (c *Client) streamMessages(ctx context.Context, path string, visit func(Mes
 }
 
 // Message returns all that is known of a message; see [adminserver.Messages].
-func (c *Client) Message(ctx context.Context, of MessageRef, brief bool) (m MessageDetail, err error) {
-	id, encoding := EncodeKey(of.ID)
-	path := withQuery(MessagesShow, "id", id, "idEncoding", encoding, "workflow", of.Workflow, "brief", brief)
+func (c *Client) Message(ctx context.Context, of admin.MessageRef, brief bool) (m admin.MessageDetail, err error) {
+	id, encoding := admin.EncodeKey(of.ID)
+	path := withQuery(admin.MessagesShow, "id", id, "idEncoding", encoding, "workflow", of.Workflow, "brief", brief)
 	err = c.readMessages(ctx, path, func(d *json.Decoder) error { return d.Decode(&m) })
 	return m, err
 }
@@ -83,17 +86,17 @@ func (c *Client) Message(ctx context.Context, of MessageRef, brief bool) (m Mess
 // RetryMessage resumes a run that has failed, was given up or was cancelled. If of.Now is set and the run is still
 // running, its failed steps are tried again at once. A slave forwards this to the master. A zero timeout selects the
 // instance's default.
-func (c *Client) RetryMessage(ctx context.Context, of MessageRef, timeout time.Duration) (Message, error) {
-	return c.changeMessage(ctx, MessagesRetry, of, timeout)
+func (c *Client) RetryMessage(ctx context.Context, of admin.MessageRef, timeout time.Duration) (admin.Message, error) {
+	return c.changeMessage(ctx, admin.MessagesRetry, of, timeout)
 }
 
 // CancelMessage ends a message that is in flight. A slave forwards this to the master.
-func (c *Client) CancelMessage(ctx context.Context, of MessageRef, timeout time.Duration) (Message, error) {
-	return c.changeMessage(ctx, MessagesCancel, of, timeout)
+func (c *Client) CancelMessage(ctx context.Context, of admin.MessageRef, timeout time.Duration) (admin.Message, error) {
+	return c.changeMessage(ctx, admin.MessagesCancel, of, timeout)
 }
 
-func (c *Client) changeMessage(ctx context.Context, path string, of MessageRef, d time.Duration) (Message, error) {
-	body := MessageBody{
+func (c *Client) changeMessage(ctx context.Context, path string, of admin.MessageRef, d time.Duration) (admin.Message, error) {
+	body := admin.MessageBody{
 		Workflow:  of.Workflow,
 		TimeoutMs: timeoutMs(d),
 		Once:      of.Once,
@@ -101,8 +104,8 @@ func (c *Client) changeMessage(ctx context.Context, path string, of MessageRef, 
 		Now:       of.Now,
 		More:      of.More,
 	}
-	body.ID, body.IDEncoding = EncodeKey(of.ID)
-	return call[Message](ctx, c, http.MethodPost, path, body)
+	body.ID, body.IDEncoding = admin.EncodeKey(of.ID)
+	return call[admin.Message](ctx, c, http.MethodPost, path, body)
 }
 
 // readMessages sends a GET request. It does not limit the response to maxAnswer, because the journal of a run can be
@@ -116,4 +119,12 @@ func (c *Client) readMessages(ctx context.Context, path string, read func(*json.
 		}
 		return nil
 	})
+}
+
+// Workflows returns each workflow with the numbers of its runs, and its next due time. With reuse the numbers may be
+// from an earlier count, which is much faster if there are many runs.
+func (c *Client) Workflows(ctx context.Context, reuse bool) (l admin.WorkflowList, err error) {
+	path := admin.MessagesWorkflows + "?reuse=" + strconv.FormatBool(reuse)
+	err = c.readMessages(ctx, path, func(d *json.Decoder) error { return d.Decode(&l) })
+	return l, err
 }

@@ -1,4 +1,4 @@
-package admin
+package adminclient
 
 import (
 	"context"
@@ -12,7 +12,23 @@ import (
 	"reflect"
 	"strconv"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
+
+// Backup passes a backup of all caches to read. [cache.NewBackupReader] can verify it. An instance that is not in sync
+// refuses.
+func (c *Client) Backup(ctx context.Context, read func(io.Reader) error) error {
+	return c.do(ctx, http.MethodGet, "/v1/backup", nil, read)
+}
+
+// CacheExportAll is like [Client.CacheExport] for all caches, at one position.
+func (c *Client) CacheExportAll(ctx context.Context, w io.Writer) error {
+	return c.do(ctx, http.MethodGet, "/v1/export", nil, func(r io.Reader) error {
+		_, err := io.Copy(w, r)
+		return err
+	})
+}
 
 // withQuery appends a query string to path. params holds alternating names and values. Parameters with a zero
 // value are omitted.
@@ -26,9 +42,9 @@ func withQuery(path string, params ...any) string {
 	return path + "?" + v.Encode()
 }
 
-// requestPath returns path with q and the optional cache name appended as query parameters.
-func (q CacheQuery) requestPath(path, cache string) string {
-	after, encoding := EncodeKey(q.After)
+// cacheQueryPath returns path with q and the optional cache name appended as query parameters.
+func cacheQueryPath(q admin.CacheQuery, path, cache string) string {
+	after, encoding := admin.EncodeKey(q.After)
 	return withQuery(path,
 		"cache", cache,
 		"after", after,
@@ -37,7 +53,7 @@ func (q CacheQuery) requestPath(path, cache string) string {
 		"state", q.State,
 		"workflow", q.Workflow,
 		"orphans", q.Orphans,
-		"limit", min(max(q.Limit, 0), MaxPage),
+		"limit", min(max(q.Limit, 0), admin.MaxPage),
 		"olderMs", max(q.OlderMs, 0),
 		"lastMs", max(q.LastMs, 0),
 		"prefix", q.Prefix,
@@ -54,24 +70,24 @@ func entryPath(cache, key string) string {
 }
 
 // CacheStats returns the state of the instance's caches, and of their replication.
-func (c *Client) CacheStats(ctx context.Context) (CacheStats, error) {
-	return call[CacheStats](ctx, c, http.MethodGet, "/v1/cache", nil)
+func (c *Client) CacheStats(ctx context.Context) (admin.CacheStats, error) {
+	return call[admin.CacheStats](ctx, c, http.MethodGet, "/v1/cache", nil)
 }
 
 // CacheList returns one page of a cache. If Limit is 0, the instance chooses the length of the page.
-func (c *Client) CacheList(ctx context.Context, cache string, q CacheQuery) (CachePage, error) {
-	return call[CachePage](ctx, c, http.MethodGet, q.requestPath(entryPath(cache, ""), ""), nil)
+func (c *Client) CacheList(ctx context.Context, cache string, q admin.CacheQuery) (admin.CachePage, error) {
+	return call[admin.CachePage](ctx, c, http.MethodGet, cacheQueryPath(q, entryPath(cache, ""), ""), nil)
 }
 
 // InFlight returns one page of the entries in flight. It ignores q.State and q.Orphans. An empty cache name
 // selects the default cache.
-func (c *Client) InFlight(ctx context.Context, cache string, q CacheQuery) (CachePage, error) {
+func (c *Client) InFlight(ctx context.Context, cache string, q admin.CacheQuery) (admin.CachePage, error) {
 	q.State = ""
 	q.Orphans = false
-	return call[CachePage](ctx, c, http.MethodGet, q.requestPath("/v1/in-flight", cache), nil)
+	return call[admin.CachePage](ctx, c, http.MethodGet, cacheQueryPath(q, "/v1/in-flight", cache), nil)
 }
 
-// CacheExport writes all entries of a cache to w, each as a [CacheLine].
+// CacheExport writes all entries of a cache to w, each as a [admin.CacheLine].
 func (c *Client) CacheExport(ctx context.Context, name string, w io.Writer) error {
 	return c.do(ctx, http.MethodGet, entryPath(name, "")+"?export=1", nil, func(r io.Reader) error {
 		_, err := io.Copy(w, r)
@@ -86,8 +102,8 @@ func (c *Client) CacheImport(
 	ctx context.Context, name string, lines []byte, timeout time.Duration,
 ) (written int, err error) {
 	path := withQuery("/v1/cache", "cache", name, "timeoutMs", timeoutMs(timeout))
-	answer, err := call[Imported](ctx, c, http.MethodPost, path, lines)
-	if e, ok := errors.AsType[*Error](err); ok {
+	answer, err := call[admin.Imported](ctx, c, http.MethodPost, path, lines)
+	if e, ok := errors.AsType[*admin.Error](err); ok {
 		return e.Taken, err
 	}
 	return answer.Written, err
@@ -105,10 +121,10 @@ func (c *Client) CacheVerify(ctx context.Context, name string, result any) error
 
 // CacheGet returns one entry with its value. If orphan is true, it returns the newest orphan of the key
 // instead. An orphan is an entry that a deposed master wrote but did not replicate.
-func (c *Client) CacheGet(ctx context.Context, cache, key string, orphan bool) (CacheItem, error) {
+func (c *Client) CacheGet(ctx context.Context, cache, key string, orphan bool) (admin.CacheItem, error) {
 	// The key "digest" has the same URL path as CacheVerify's request. Always send the "orphan" parameter,
 	// even if it is false, so that the server knows that the entry is meant.
-	return callEntry[CacheItem](ctx, c, http.MethodGet, cache, key, nil, "orphan", strconv.FormatBool(orphan))
+	return callEntry[admin.CacheItem](ctx, c, http.MethodGet, cache, key, nil, "orphan", strconv.FormatBool(orphan))
 }
 
 // CachePut writes an entry. Only the master accepts it. timeout limits how long the instance waits for free
@@ -116,7 +132,7 @@ func (c *Client) CacheGet(ctx context.Context, cache, key string, orphan bool) (
 func (c *Client) CachePut(
 	ctx context.Context, cache, key string, value []byte, inFlight bool, timeout time.Duration,
 ) error {
-	_, err := callEntry[Written](ctx, c, http.MethodPut, cache, key, value,
+	_, err := callEntry[admin.Written](ctx, c, http.MethodPut, cache, key, value,
 		"inFlight", inFlight, "timeoutMs", timeoutMs(timeout))
 	return err
 }
@@ -124,7 +140,7 @@ func (c *Client) CachePut(
 // CacheRemove removes an entry. If orphan is true, it keeps the entry, and removes the orphans of the key:
 // entries that deposed masters wrote but did not replicate. Only the master accepts this.
 func (c *Client) CacheRemove(ctx context.Context, cache, key string, orphan bool, timeout time.Duration) error {
-	_, err := callEntry[Written](ctx, c, http.MethodDelete, cache, key, nil,
+	_, err := callEntry[admin.Written](ctx, c, http.MethodDelete, cache, key, nil,
 		"orphan", orphan, "timeoutMs", timeoutMs(timeout))
 	return err
 }
@@ -134,15 +150,15 @@ func callEntry[T any](
 	ctx context.Context, c *Client, method, cache, key string, value []byte, params ...any,
 ) (answer T, err error) {
 	if key == "" { // with an empty key the path would mean the whole cache
-		return answer, Usage("the key is empty", "")
+		return answer, admin.Usage("the key is empty", "")
 	}
 	return call[T](ctx, c, method, withQuery(entryPath(cache, key), params...), value)
 }
 
 // Pages iterates over all pages of a list, starting at the page that q selects. The ask callback fetches one
 // page.
-func Pages(q CacheQuery, ask func(CacheQuery) (CachePage, error)) iter.Seq2[CachePage, error] {
-	return func(yield func(CachePage, error) bool) {
+func Pages(q admin.CacheQuery, ask func(admin.CacheQuery) (admin.CachePage, error)) iter.Seq2[admin.CachePage, error] {
+	return func(yield func(admin.CachePage, error) bool) {
 		for {
 			p, err := ask(q)
 			if !yield(p, err) || err != nil || p.Next == "" {
@@ -150,8 +166,8 @@ func Pages(q CacheQuery, ask func(CacheQuery) (CachePage, error)) iter.Seq2[Cach
 			}
 
 			q.Order = p.Order
-			if q.After, err = DecodeKey(p.Next, p.NextEncoding); err != nil {
-				yield(CachePage{}, fmt.Errorf("cannot decode the key of the next page: %w", err))
+			if q.After, err = admin.DecodeKey(p.Next, p.NextEncoding); err != nil {
+				yield(admin.CachePage{}, fmt.Errorf("cannot decode the key of the next page: %w", err))
 				return
 			}
 		}
@@ -160,8 +176,8 @@ func Pages(q CacheQuery, ask func(CacheQuery) (CachePage, error)) iter.Seq2[Cach
 
 // CacheWatch streams the changes of a cache from now on. When ctx ends, the sequence ends without an error.
 // When the instance stops or the reader is too slow, it ends with an error.
-func (c *Client) CacheWatch(ctx context.Context, cache string) iter.Seq2[CacheChange, error] {
-	return stream[CacheChange](ctx, c, entryPath(cache, "")+"?watch=1", "changes")
+func (c *Client) CacheWatch(ctx context.Context, cache string) iter.Seq2[admin.CacheChange, error] {
+	return stream[admin.CacheChange](ctx, c, entryPath(cache, "")+"?watch=1", "changes")
 }
 
 // stream yields the JSON objects of a streamed answer.
@@ -172,7 +188,7 @@ func stream[T any](ctx context.Context, c *Client, path, what string) iter.Seq2[
 				var item T
 				if err := answer.Decode(&item); err != nil {
 					detail := "the stream of " + what + " ended: the instance is gone or has cut it off"
-					return &Error{Kind: KindNotReached, Detail: detail, Err: err}
+					return &admin.Error{Kind: admin.KindNotReached, Detail: detail, Err: err}
 				}
 
 				if !yield(item, nil) {
@@ -185,4 +201,21 @@ func stream[T any](ctx context.Context, c *Client, path, what string) iter.Seq2[
 			yield(*new(T), err)
 		}
 	}
+}
+
+// CacheWatchFrom is like [Client.CacheWatch], but begins after the [admin.CachePage].Position of a listing. If the instance
+// no longer has that position, the only change has the operation [admin.OpCut].
+func (c *Client) CacheWatchFrom(ctx context.Context, name, position string) iter.Seq2[admin.CacheChange, error] {
+	return stream[admin.CacheChange](ctx, c, withQuery(entryPath(name, ""), "watch", 1, "from", position), "changes")
+}
+
+// CacheWatchPrefix is like [Client.CacheWatchFrom] for the keys that begin with prefix.
+func (c *Client) CacheWatchPrefix(ctx context.Context, name, position, prefix string) iter.Seq2[admin.CacheChange, error] {
+	path := withQuery(entryPath(name, ""), "watch", 1, "from", position, "prefix", prefix)
+	return stream[admin.CacheChange](ctx, c, path, "changes")
+}
+
+// CacheTerms is like [Client.CacheStats], but also fills [admin.CacheStats].Terms.
+func (c *Client) CacheTerms(ctx context.Context) (admin.CacheStats, error) {
+	return call[admin.CacheStats](ctx, c, http.MethodGet, "/v1/cache?terms=1", nil)
 }
