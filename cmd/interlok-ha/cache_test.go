@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
+	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -88,9 +89,9 @@ func newFakeCache(kind string) (*fakeCache, error) {
 	}
 	f.orphans = []*fakeEntry{{key: "m-2", ageMs: 60_000, value: []byte("left behind"), orphan: &admin.Orphan{Epoch: 2, Seq: 1190, Master: "9c00000000000000000000000000000a", Name: "b"}}}
 	f.changes = []admin.CacheChange{
-		admin.DescribeChange("FAILOVER_CACHE", 1235, admin.OpPut, "m-1", f.entries["m-1"].value, true),
-		admin.DescribeChange("FAILOVER_CACHE", 1236, admin.OpRemove, "odd\x1b\xff", nil, false),
-		admin.DescribeChange("FAILOVER_CACHE", 1237, admin.OpOrphan, "m-2", []byte("left behind"), false),
+		cacheentry.DescribeChange("FAILOVER_CACHE", 1235, admin.OpPut, "m-1", f.entries["m-1"].value, true),
+		cacheentry.DescribeChange("FAILOVER_CACHE", 1236, admin.OpRemove, "odd\x1b\xff", nil, false),
+		cacheentry.DescribeChange("FAILOVER_CACHE", 1237, admin.OpOrphan, "m-2", []byte("left behind"), false),
 	}
 	if kind == "steps" { // of messages that a predecessor left
 		publish := func(p profiler.Phase, attempt uint32) mirror.Step {
@@ -125,7 +126,7 @@ func (f *fakeCache) List(cache string, q admin.CacheQuery) (list []admin.CacheEn
 	}
 	slices.SortFunc(all, func(a, b *fakeEntry) int { return cmp.Compare(a.key, b.key) })
 	for _, e := range all {
-		if d := e.describe(); e.key > q.After && q.Fits(&d) && len(list) < q.Limit && cache == "FAILOVER_CACHE" {
+		if d := e.describe(); e.key > q.After && cacheentry.Fits(q, &d) && len(list) < q.Limit && cache == "FAILOVER_CACHE" {
 			list = append(list, d)
 		}
 	}
@@ -133,7 +134,7 @@ func (f *fakeCache) List(cache string, q admin.CacheQuery) (list []admin.CacheEn
 }
 
 func (e *fakeEntry) describe() admin.CacheEntry {
-	d := admin.DescribeEntry(e.key, e.value, e.inFlight)
+	d := cacheentry.DescribeEntry(e.key, e.value, e.inFlight)
 	d.AgeMs, d.Seq, d.Orphan = e.ageMs, 1200, e.orphan
 	if strings.HasPrefix(e.key, "o-") {
 		d.Advise(e.key == "o-6")

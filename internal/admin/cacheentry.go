@@ -2,15 +2,10 @@ package admin
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/base64"
 	"fmt"
-	"strings"
-	"time"
 	"unicode"
 	"unicode/utf8"
-
-	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 // CacheEntry describes an entry without its value.
@@ -63,11 +58,16 @@ type CacheEntry struct {
 	// in flight whose key has such an unreplicated write: two masters may then have processed the message.
 	Orphan *Orphan `json:"orphan,omitempty"`
 
-	unsettled  bool // whether a publish has failed or not ended, or the message is that of an Interlok adapter
-	run        bool // whether the entry is the run of a workflow
-	needsRetry bool // whether the entry is a run that was given up, or a delivery that is set aside
+	// The remaining fields are not sent. Advise and DoubtBefore derive Todo from them.
 
-	epoch uint64 // the epoch in which the last attempt began
+	// Unsettled reports that a publish has failed or not ended, or that the message is that of an Interlok adapter.
+	Unsettled bool `json:"-"`
+	// IsRun reports that the entry is the run of a durable workflow.
+	IsRun bool `json:"-"`
+	// NeedsRetry reports that the entry is a run that was given up, or a delivery that is set aside.
+	NeedsRetry bool `json:"-"`
+	// Epoch is the epoch in which the last attempt began.
+	Epoch uint64 `json:"-"`
 }
 
 // Values of [CacheEntry].Todo, the recommended action for a message in flight.
@@ -95,9 +95,9 @@ func (e *CacheEntry) Advise(runs bool) {
 	}
 
 	switch {
-	case e.needsRetry:
+	case e.NeedsRetry:
 		e.Todo = TodoRetry
-	case runs, e.run:
+	case runs, e.IsRun:
 		e.Todo = TodoWait
 	case e.Delivered: // the next delivery skips the completed effects
 		e.Todo = TodoRepeat
@@ -106,7 +106,7 @@ func (e *CacheEntry) Advise(runs bool) {
 	case e.Attempts == 0:
 		e.Todo = TodoLook
 	// A message that has published under other ids than its own may have had more to publish.
-	case e.unsettled, len(e.Published) > 0 && len(e.Parcels) > 0:
+	case e.Unsettled, len(e.Published) > 0 && len(e.Parcels) > 0:
 		e.Todo = TodoCheck
 	case len(e.Published) > 0:
 		e.Todo = TodoFinish
@@ -118,7 +118,7 @@ func (e *CacheEntry) Advise(runs bool) {
 // DoubtBefore turns [TodoRepeat] into [TodoCheck] if the last attempt began before the epoch. A master calls it if its
 // copy may lack the previous master's records of publishes that had begun, and passes the epoch in which it took over.
 func (e *CacheEntry) DoubtBefore(epoch uint64) {
-	if e.Todo == TodoRepeat && !e.Delivered && e.epoch < epoch {
+	if e.Todo == TodoRepeat && !e.Delivered && e.Epoch < epoch {
 		e.Todo = TodoCheck
 	}
 }
@@ -140,46 +140,6 @@ type Orphan struct {
 	// Master is the id of the deposed master. Name is its name, if it is known.
 	Master string `json:"master"`
 	Name   string `json:"name,omitempty"`
-}
-
-// DescribeEntry returns the description of an entry. The caller has to set Seq, AgeMs, Todo and Orphan,
-// because they cannot be derived from the parameters.
-func DescribeEntry(key string, value []byte, inFlight bool) CacheEntry {
-	e := CacheEntry{Size: len(value), InFlight: inFlight}
-	e.Key, e.KeyEncoding = EncodeKey(key)
-
-	if m, err := mirror.Unmarshal(value); err == nil {
-		e.State = m.State.String()
-		e.Workflow = m.Workflow
-		e.Step = cmp.Or(m.FailedStep, m.Step)
-		e.Attempts = m.Attempts
-		e.Started = timeFromMillis(m.Started)
-		e.Instance = m.Instance
-		e.epoch = m.Epoch
-
-		e.run = m.Flow()
-		e.needsRetry = m.Flow() && m.State == mirror.Failed
-		e.Delivered = m.Delivered()
-		if e.Delivered && inFlight {
-			record := m.Record()
-			e.needsRetry = record.IsSetAside()
-			e.addEffectIDs(record.Effects)
-		}
-		e.Cancelled = m.Cancelled() && !inFlight
-
-		e.Digests = m.Digests
-		e.Parcels = m.Parcels
-		e.PartOf = m.PartOf
-		for _, s := range m.Open() {
-			e.Open = append(e.Open, OpenStep{Step: s.Name, Kind: strings.ToLower(s.Kind.String()), Attempt: s.Attempt})
-		}
-		e.addPublishes(&m)
-	}
-
-	if inFlight {
-		e.State = mirror.InFlight.String()
-	}
-	return e
 }
 
 // RawKey returns the key as it is in the cache, without encoding.
@@ -240,40 +200,10 @@ type CacheMessage struct {
 	PayloadEncoding string `json:"payloadEncoding,omitempty"`
 }
 
-// DescribeItem returns an entry of the named cache together with its value.
-func DescribeItem(cache string, e CacheEntry, value []byte) CacheItem {
-	i := CacheItem{Cache: cache, CacheEntry: e}
-	i.Value, i.Encoding = encodeValue(value)
-	if m, err := mirror.Unmarshal(value); err == nil {
-		i.Message = &CacheMessage{
-			ID:       m.ID,
-			Workflow: m.Workflow,
-			Step:     m.Step,
-			State:    m.State.String(),
-			Attempts: m.Attempts,
-			Started:  timeFromMillis(m.Started),
-			Updated:  timeFromMillis(m.Updated),
-			Error:    m.Error,
-		}
-		i.Message.Payload, i.Message.PayloadEncoding = encodeValue(m.Payload)
-	}
-	return i
-}
-
 // RawValue returns the value as it is in the cache, without encoding.
 func (i CacheItem) RawValue() ([]byte, error) {
 	v, err := DecodeKey(i.Value, i.Encoding)
 	return []byte(v), err
-}
-
-// timeFromMillis converts Unix milliseconds to a Time. It returns nil for 0, and for years that RFC 3339
-// cannot express.
-func timeFromMillis(ms int64) *Time {
-	t := time.UnixMilli(ms).UTC()
-	if ms == 0 || t.Year() < 1 || t.Year() > 9999 {
-		return nil
-	}
-	return &Time{t}
 }
 
 // Values of [CacheChange].Op, which is what happened to an entry. More may be added.
@@ -307,23 +237,6 @@ type CacheChange struct {
 	Detail string `json:"detail,omitempty"`
 }
 
-// DescribeChange returns the CacheChange for the write of one entry.
-func DescribeChange(cache string, seq uint64, op, key string, value []byte, inFlight bool) CacheChange {
-	e := DescribeEntry(key, value, inFlight)
-	return CacheChange{
-		Cache:       cache,
-		Seq:         seq,
-		Op:          op,
-		Key:         e.Key,
-		KeyEncoding: e.KeyEncoding,
-		Size:        e.Size,
-		InFlight:    e.InFlight,
-		State:       e.State,
-		Workflow:    e.Workflow,
-		Step:        e.Step,
-	}
-}
-
 // InBase64 is the name of the encoding of keys and values that are not text.
 const InBase64 = "base64"
 
@@ -335,9 +248,9 @@ func EncodeKey(key string) (text, encoding string) {
 	return base64.StdEncoding.EncodeToString([]byte(key)), InBase64
 }
 
-// encodeValue returns the value itself if it is UTF-8 with only printable characters and white space, and
+// EncodeValue returns the value itself if it is UTF-8 with only printable characters and white space, and
 // otherwise its base64 encoding.
-func encodeValue(v []byte) (text, encoding string) {
+func EncodeValue(v []byte) (text, encoding string) {
 	unprintable := func(r rune) bool {
 		isWhiteSpace := r == '\n' || r == '\r' || r == '\t'
 		return !unicode.IsPrint(r) && !isWhiteSpace

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 // DefaultCache is the name of the default cache. If no cache has this name, the first one is the
@@ -24,16 +23,6 @@ type CacheLine struct {
 	Encoding    string  `json:"encoding,omitempty"`
 	// IfAbsent skips this line if the cache already has an entry with this key.
 	IfAbsent bool `json:"ifAbsent,omitempty"`
-}
-
-// NewCacheLine converts an entry of the named cache to the export format.
-func NewCacheLine(name string, e *cache.Entry) CacheLine {
-	l := CacheLine{Cache: name, InFlight: e.InFlight}
-	l.Key, l.KeyEncoding = EncodeKey(e.Key)
-	value, encoding := encodeValue(e.Value)
-	l.Value = &value
-	l.Encoding = encoding
-	return l
 }
 
 // CacheQuery selects entries of a cache.
@@ -56,24 +45,6 @@ type CacheQuery struct {
 
 // AnyOrder is a value of [CacheQuery].Order with which the instance chooses the cheapest order.
 const AnyOrder = "any"
-
-// acknowledgedPrefix begins the keys of the notes that `acknowledge` stores. They look like done messages, but a filter
-// for messages must not select them.
-const acknowledgedPrefix = mirror.PartPrefix + "acknowledged/"
-
-// Fits reports whether e matches the query's State, Workflow, OlderMs and Prefix filters.
-func (q CacheQuery) Fits(e *CacheEntry) bool {
-	if key, _ := e.RawKey(); !strings.HasPrefix(key, q.Prefix) || e.AgeMs < q.OlderMs {
-		return false
-	}
-	if strings.HasPrefix(e.Key, acknowledgedPrefix) {
-		return q.State == "" && q.Workflow == "" && q.OlderMs == 0
-	}
-
-	stateFits := q.State == "" || e.State == q.State
-	workflowFits := q.Workflow == "" || e.Workflow == q.Workflow
-	return stateFits && workflowFits
-}
 
 // CacheStats describes the caches of an instance, and their replication.
 type CacheStats struct {

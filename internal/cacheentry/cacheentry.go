@@ -8,7 +8,7 @@ import (
 
 // Describe converts a cache entry to the form that the API returns, without the value.
 func Describe(e *cache.Entry) admin.CacheEntry {
-	d := admin.DescribeEntry(e.Key, e.Value, e.InFlight)
+	d := DescribeEntry(e.Key, e.Value, e.InFlight)
 	d.Seq = e.N
 	d.AgeMs = e.Age.Milliseconds()
 	if o := e.Orphan; o != nil {

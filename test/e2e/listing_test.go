@@ -16,6 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
@@ -72,7 +73,7 @@ func importMessages(b *testing.B, c *lab.Cluster, first, end int) {
 			m.State, m.Error = mirror.Failed, "card declined"
 		}
 		value, err := m.MarshalBinary()
-		line := admin.NewCacheLine(admin.DefaultCache, &cache.Entry{Key: m.ID, Value: value})
+		line := cacheentry.NewCacheLine(admin.DefaultCache, &cache.Entry{Key: m.ID, Value: value})
 		if err = errors.Join(err, json.NewEncoder(&lines).Encode(line)); err == nil && (lines.Len() > 1<<19 ||
 			n == end-1) {
 			_, err = client.CacheImport(b.Context(), "", lines.Bytes(), time.Minute)

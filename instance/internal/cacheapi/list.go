@@ -143,7 +143,7 @@ func (l *entryPage) add(e *cache.Entry, q *admin.CacheQuery) {
 		return
 	}
 
-	if d := cacheentry.Describe(e); q.Fits(&d) {
+	if d := cacheentry.Describe(e); cacheentry.Fits(*q, &d) {
 		l.entries = append(l.entries, pageEntry{e.Key, cmp.Or(string(mirror.ID(e.Value)), e.Key), d})
 	}
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
@@ -65,11 +66,11 @@ func TestNoDescriptionOfADeliveryHasItsResultsOrItsResponse(t *testing.T) {
 	if n := strings.Count(string(e.Value), secret); n != 2 {
 		t.Fatalf("the entry has %d of the two texts", n)
 	}
-	entry := admin.DescribeEntry(e.Key, e.Value, e.InFlight)
+	entry := cacheentry.DescribeEntry(e.Key, e.Value, e.InFlight)
 	text, err := json.Marshal([]any{
 		m.List(t.Context(), admin.MessageQuery{Limit: 1}), m.show("o-1", false), entry,
-		admin.DescribeItem("c", entry, e.Value).Message,
-		admin.DescribeChange("c", 1, admin.OpPut, e.Key, e.Value, false),
+		cacheentry.DescribeItem("c", entry, e.Value).Message,
+		cacheentry.DescribeChange("c", 1, admin.OpPut, e.Key, e.Value, false),
 	})
 	m.must(err)
 	if strings.Contains(string(text), secret) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
@@ -128,7 +129,7 @@ func TestListNamesTheStepThatFailed(t *testing.T) {
 		}
 		got := m.List(t.Context(), admin.MessageQuery{Limit: 1, Search: steps}).Messages[0]
 		stored, _ := m.get(steps)
-		entry := admin.DescribeEntry(steps, stored.entry.Value, false)
+		entry := cacheentry.DescribeEntry(steps, stored.entry.Value, false)
 		if got.Step != want || entry.Step != want {
 			t.Errorf("%s is listed with %q and %q, want %q", steps, got.Step, entry.Step, want)
 		}

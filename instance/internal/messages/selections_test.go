@@ -8,6 +8,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
@@ -29,8 +30,8 @@ func TestAcknowledgeChangesNoSelection(t *testing.T) {
 		t.Errorf("%d messages are older than %v, want 2", got, age)
 	}
 	m.entries.Walk("", func(e *cache.Entry) bool {
-		entry := admin.DescribeEntry(e.Key, e.Value, e.InFlight)
-		if isOrder := (admin.CacheQuery{Workflow: "orders"}).Fits(&entry); isOrder && e.Age < age {
+		entry := cacheentry.DescribeEntry(e.Key, e.Value, e.InFlight)
+		if isOrder := cacheentry.Fits(admin.CacheQuery{Workflow: "orders"}, &entry); isOrder && e.Age < age {
 			t.Errorf("cache ls selects %s with the age %v, want only orders older than %v", e.Key, e.Age, age)
 		}
 		return true

@@ -8,6 +8,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
@@ -77,7 +78,7 @@ func (a *API) isInDoubt(e *cache.Entry) bool {
 	}
 
 	return slices.ContainsFunc(versions, func(v cache.Entry) bool {
-		entry := admin.DescribeEntry(v.Key, v.Value, v.InFlight)
+		entry := cacheentry.DescribeEntry(v.Key, v.Value, v.InFlight)
 		entry.Parcels = nil // a part with an id of its own that has not begun is not in doubt
 		entry.Advise(false)
 		entry.DoubtBefore(a.cfg.TrustedSince())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 )
 
 // backupTaker is a [Node] that can write a backup.
@@ -77,7 +78,7 @@ func streamEntries(w http.ResponseWriter, r *http.Request, export func(func(stri
 
 	gone := false
 	err := export(func(name string, e *cache.Entry) bool {
-		gone = r.Context().Err() != nil || !out.write("entry", admin.NewCacheLine(name, e))
+		gone = r.Context().Err() != nil || !out.write("entry", cacheentry.NewCacheLine(name, e))
 		return !gone
 	})
 

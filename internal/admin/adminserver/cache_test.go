@@ -19,6 +19,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/effort"
@@ -102,20 +103,20 @@ func (f *fakeCaches) List(cache string, q admin.CacheQuery) ([]admin.CacheEntry,
 	var all []listed
 	if q.Orphans {
 		for _, o := range f.orphans {
-			e := admin.DescribeEntry(o.key, []byte(o.value), false)
+			e := cacheentry.DescribeEntry(o.key, []byte(o.value), false)
 			e.Orphan = &admin.Orphan{Epoch: o.epoch, Seq: 7, Master: "77"}
 			all = append(all, listed{o.key, e})
 		}
 	} else {
 		for key, e := range f.entries {
-			all = append(all, listed{key, admin.DescribeEntry(key, e.value, e.inFlight)})
+			all = append(all, listed{key, cacheentry.DescribeEntry(key, e.value, e.inFlight)})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b listed) int { return cmp.Compare(a.raw, b.raw) })
 	var list []admin.CacheEntry
 	last := ""
 	for _, e := range all {
-		if e.raw <= q.After || !q.Fits(&e.CacheEntry) {
+		if e.raw <= q.After || !cacheentry.Fits(q, &e.CacheEntry) {
 			continue
 		}
 		if len(list) >= q.Limit && e.raw != last {
@@ -136,7 +137,7 @@ func (f *fakeCaches) Get(cache, key string, orphan bool) (admin.CacheEntry, []by
 	if !ok || orphan {
 		return admin.CacheEntry{}, nil, &admin.Error{Kind: admin.KindUnknown, Detail: fmt.Sprintf("no entry %q in %s", key, cache)}
 	}
-	return admin.DescribeEntry(key, e.value, e.inFlight), e.value, nil
+	return cacheentry.DescribeEntry(key, e.value, e.inFlight), e.value, nil
 }
 
 func (f *fakeCaches) Watch(ctx context.Context, _ string, each func([]admin.CacheChange) bool) error {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -230,7 +231,7 @@ func (a *api) cacheGet(w http.ResponseWriter, r *http.Request, name, key string)
 		if err != nil || strings.Contains(r.Header.Get("Accept"), "application/octet-stream") {
 			return value, err
 		}
-		item := admin.DescribeItem(name, e, value)
+		item := cacheentry.DescribeItem(name, e, value)
 		item.Copy = a.Caches.Stats().Copy
 		return item, nil
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -78,8 +79,8 @@ func TestClientCache(t *testing.T) {
 func TestClientWatch(t *testing.T) {
 	f := newFakeCaches()
 	f.changes = []admin.CacheChange{
-		admin.DescribeChange(admin.DefaultCache, 7, admin.OpPut, "m-1", []byte("v"), true),
-		admin.DescribeChange(admin.DefaultCache, 8, admin.OpRemove, "\xff", nil, false),
+		cacheentry.DescribeChange(admin.DefaultCache, 7, admin.OpPut, "m-1", []byte("v"), true),
+		cacheentry.DescribeChange(admin.DefaultCache, 8, admin.OpRemove, "\xff", nil, false),
 	}
 	c := serveCaches(t, f)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -15,6 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 	"github.com/interlok-ha/interlok-ha/internal/escape"
 )
 
@@ -286,7 +287,7 @@ type writeResult struct {
 }
 
 func writtenKey(cache, key string) writeResult {
-	e := admin.DescribeEntry(key, nil, false)
+	e := cacheentry.DescribeEntry(key, nil, false)
 	return writeResult{cache, e.Key, e.KeyEncoding}
 }
 

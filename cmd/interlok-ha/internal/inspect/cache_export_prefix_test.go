@@ -8,14 +8,14 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 )
 
 func TestPrefixFilterSelectsWholeLinesByTheirRawKeys(t *testing.T) {
 	exportOf := func(keys ...string) string {
 		var lines strings.Builder
 		for _, key := range keys {
-			line := admin.NewCacheLine("stock/", &cache.Entry{Key: key, Value: []byte("stock/\n")})
+			line := cacheentry.NewCacheLine("stock/", &cache.Entry{Key: key, Value: []byte("stock/\n")})
 			if err := json.NewEncoder(&lines).Encode(line); err != nil {
 				t.Fatal(err)
 			}

@@ -20,6 +20,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
@@ -306,7 +307,7 @@ func (i *importer) restore(ctx context.Context, s cache.Salvaged) error {
 		i.outdatedRuns = append(i.outdatedRuns, strconv.Quote(s.Key))
 	}
 
-	l := admin.NewCacheLine(name, &s.Entry)
+	l := cacheentry.NewCacheLine(name, &s.Entry)
 	l.IfAbsent = !s.Existed
 	line, _ := json.Marshal(l) // text and booleans can always be encoded
 	if err := i.add(ctx, place, line); err != nil || l.IfAbsent {

@@ -1,10 +1,11 @@
-package admin
+package cacheentry
 
 import (
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -22,11 +23,11 @@ var adapterID = regexp.MustCompile(`~[0-9a-f]{8}\.[0-9a-z]{8}(/|$)`)
 
 // addPublishes lists the steps of m that have published it in e.Published, and those that may have, or will be
 // repeated, in e.Doubt.
-func (e *CacheEntry) addPublishes(m *mirror.Message) {
+func addPublishes(e *admin.CacheEntry, m *mirror.Message) {
 	// Only producers are fenced, but in an Interlok adapter any service or error handler may have had an effect too. So
 	// the message of an adapter always counts as possibly published.
 	ofAdapter := adapterID.MatchString(m.ID)
-	e.unsettled = ofAdapter || m.Unsettled()
+	e.Unsettled = ofAdapter || m.Unsettled()
 
 	for _, s := range m.Steps {
 		if !s.Publish() {

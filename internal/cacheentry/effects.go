@@ -1,8 +1,9 @@
-package admin
+package cacheentry
 
 import (
 	"slices"
 
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
@@ -10,7 +11,7 @@ import (
 const maxEffectIDs = 4
 
 // addEffectIDs lists the ids of the effects that have the same name as another one.
-func (e *CacheEntry) addEffectIDs(effects []ledger.Effect) {
+func addEffectIDs(e *admin.CacheEntry, effects []ledger.Effect) {
 	isBookkeeping := func(effect ledger.Effect) bool { return effect.IsMark() || effect.IsCheckpoint() }
 	effects = slices.DeleteFunc(slices.Clone(effects), isBookkeeping)
 

@@ -1,9 +1,10 @@
-package admin
+package cacheentry
 
 import (
 	"reflect"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
@@ -14,8 +15,8 @@ func TestAnEntryListsFourIDsOfEffectsWithOneName(t *testing.T) {
 	}
 	effects = append(effects, ledger.Effect{Name: "send", ID: "f", State: ledger.EffectBegun})
 
-	var e CacheEntry
-	e.addEffectIDs(effects)
+	var e admin.CacheEntry
+	addEffectIDs(&e, effects)
 
 	if want := map[string][]string{"send": {"a", "b", "c", "d"}}; !reflect.DeepEqual(e.PublishedIDs, want) {
 		t.Errorf("published ids = %v, want %v", e.PublishedIDs, want)

@@ -1,0 +1,108 @@
+package cacheentry
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// DescribeEntry returns the description of an entry. The caller has to set Seq, AgeMs, Todo and Orphan,
+// because they cannot be derived from the parameters.
+func DescribeEntry(key string, value []byte, inFlight bool) admin.CacheEntry {
+	e := admin.CacheEntry{Size: len(value), InFlight: inFlight}
+	e.Key, e.KeyEncoding = admin.EncodeKey(key)
+
+	if m, err := mirror.Unmarshal(value); err == nil {
+		e.State = m.State.String()
+		e.Workflow = m.Workflow
+		e.Step = cmp.Or(m.FailedStep, m.Step)
+		e.Attempts = m.Attempts
+		e.Started = timeFromMillis(m.Started)
+		e.Instance = m.Instance
+		e.Epoch = m.Epoch
+
+		e.IsRun = m.Flow()
+		e.NeedsRetry = m.Flow() && m.State == mirror.Failed
+		e.Delivered = m.Delivered()
+		if e.Delivered && inFlight {
+			record := m.Record()
+			e.NeedsRetry = record.IsSetAside()
+			addEffectIDs(&e, record.Effects)
+		}
+		e.Cancelled = m.Cancelled() && !inFlight
+
+		e.Digests = m.Digests
+		e.Parcels = m.Parcels
+		e.PartOf = m.PartOf
+		for _, s := range m.Open() {
+			e.Open = append(e.Open, admin.OpenStep{Step: s.Name, Kind: strings.ToLower(s.Kind.String()), Attempt: s.Attempt})
+		}
+		addPublishes(&e, &m)
+	}
+
+	if inFlight {
+		e.State = mirror.InFlight.String()
+	}
+	return e
+}
+
+// DescribeItem returns an entry of the named cache together with its value.
+func DescribeItem(cache string, e admin.CacheEntry, value []byte) admin.CacheItem {
+	i := admin.CacheItem{Cache: cache, CacheEntry: e}
+	i.Value, i.Encoding = admin.EncodeValue(value)
+	if m, err := mirror.Unmarshal(value); err == nil {
+		i.Message = &admin.CacheMessage{
+			ID:       m.ID,
+			Workflow: m.Workflow,
+			Step:     m.Step,
+			State:    m.State.String(),
+			Attempts: m.Attempts,
+			Started:  timeFromMillis(m.Started),
+			Updated:  timeFromMillis(m.Updated),
+			Error:    m.Error,
+		}
+		i.Message.Payload, i.Message.PayloadEncoding = admin.EncodeValue(m.Payload)
+	}
+	return i
+}
+
+// timeFromMillis converts Unix milliseconds to a Time. It returns nil for 0, and for years that RFC 3339
+// cannot express.
+func timeFromMillis(ms int64) *admin.Time {
+	t := time.UnixMilli(ms).UTC()
+	if ms == 0 || t.Year() < 1 || t.Year() > 9999 {
+		return nil
+	}
+	return &admin.Time{Time: t}
+}
+
+// DescribeChange returns the CacheChange for the write of one entry.
+func DescribeChange(cache string, seq uint64, op, key string, value []byte, inFlight bool) admin.CacheChange {
+	e := DescribeEntry(key, value, inFlight)
+	return admin.CacheChange{
+		Cache:       cache,
+		Seq:         seq,
+		Op:          op,
+		Key:         e.Key,
+		KeyEncoding: e.KeyEncoding,
+		Size:        e.Size,
+		InFlight:    e.InFlight,
+		State:       e.State,
+		Workflow:    e.Workflow,
+		Step:        e.Step,
+	}
+}
+
+// NewCacheLine converts an entry of the named cache to the export format.
+func NewCacheLine(name string, e *cache.Entry) admin.CacheLine {
+	l := admin.CacheLine{Cache: name, InFlight: e.InFlight}
+	l.Key, l.KeyEncoding = admin.EncodeKey(e.Key)
+	value, encoding := admin.EncodeValue(e.Value)
+	l.Value = &value
+	l.Encoding = encoding
+	return l
+}
