@@ -10,6 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/events"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/promtext"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -33,7 +34,7 @@ type Counters struct {
 }
 
 // WriteMetrics writes all metrics of this instance to m.
-func (f *Facts) WriteMetrics(m *admin.Metrics, c Counters) {
+func (f *Facts) WriteMetrics(m *promtext.Metrics, c Counters) {
 	st := f.Status()
 	f.writeInstance(m, st)
 	counters(m, "reloads_total", "How often the files with keys and token were read again, by result.",
@@ -51,7 +52,7 @@ func (f *Facts) WriteMetrics(m *admin.Metrics, c Counters) {
 }
 
 // writeInstance writes the metrics about this instance's identity, role and problems.
-func (f *Facts) writeInstance(m *admin.Metrics, st admin.Status) {
+func (f *Facts) writeInstance(m *promtext.Metrics, st admin.Status) {
 	i := st.Instance
 	m.Gauge("info", "What runs here.")
 	m.Value(1, "cluster", st.Cluster, "instance", i.Name, "id", i.ID, "version", i.Version,
@@ -88,7 +89,7 @@ func (f *Facts) writeInstance(m *admin.Metrics, st admin.Status) {
 }
 
 // writeProcess writes the metrics about the command, the log and the Go runtime.
-func writeProcess(m *admin.Metrics, st admin.Status, c Counters) {
+func writeProcess(m *promtext.Metrics, st admin.Status, c Counters) {
 	w := cmp.Or(st.Workload, &admin.Workload{}) // st.Workload is nil if nothing runs on the master
 	m.OneFlag("command_running", "1 while the command, or the work of a library, runs.", w.State == "running")
 	m.OneCounter("command_restarts_total",
@@ -108,7 +109,7 @@ func writeProcess(m *admin.Metrics, st admin.Status, c Counters) {
 }
 
 // writeElection writes the metrics about votes, changes of master and the lease.
-func (f *Facts) writeElection(m *admin.Metrics, st admin.Status, c Counters) {
+func (f *Facts) writeElection(m *promtext.Metrics, st admin.Status, c Counters) {
 	votes := cmp.Or(st.Votes, &admin.Votes{})
 	m.OneGauge("votes_heard",
 		"Votes of the instances whose heartbeats arrive, including this one and the witness; 0 without a quorum.",
@@ -138,7 +139,7 @@ func (f *Facts) writeElection(m *admin.Metrics, st admin.Status, c Counters) {
 	}
 }
 
-func writeHeartbeats(m *admin.Metrics, p Packets) {
+func writeHeartbeats(m *promtext.Metrics, p Packets) {
 	counters(m, "heartbeats_sent_total", "Heartbeats sent, by path.", "path", p.Sent)
 	counters(m, "heartbeats_send_errors_total", "Heartbeats that the operating system refused to send, by path.",
 		"path", p.SendErrors)
@@ -148,7 +149,7 @@ func writeHeartbeats(m *admin.Metrics, p Packets) {
 }
 
 // writeCache writes the metrics about the size of each cache, and about their common log.
-func writeCache(m *admin.Metrics, st cache.Status) {
+func writeCache(m *promtext.Metrics, st cache.Status) {
 	each := func(name, help string, value func(cache.NamedStatus) float64) {
 		m.Gauge(name, help)
 		for _, c := range st.Caches {
@@ -175,7 +176,7 @@ func writeCache(m *admin.Metrics, st cache.Status) {
 
 // writeStreams writes the metrics about replication: on a master for each slave, and on a slave for its stream from the
 // master.
-func writeStreams(m *admin.Metrics, st cache.Status, s admin.Status) {
+func writeStreams(m *promtext.Metrics, st cache.Status, s admin.Status) {
 	streams := slices.Clone(st.Followers)
 	connected := false
 	if f := st.Following; !st.Master && !f.Reign.Instance.IsZero() {
@@ -222,7 +223,7 @@ func writeStreams(m *admin.Metrics, st cache.Status, s admin.Status) {
 }
 
 // writeCacheCounters writes the counters of the cache's traffic, operations and refused connections.
-func writeCacheCounters(m *admin.Metrics, c cache.Counters) {
+func writeCacheCounters(m *promtext.Metrics, c cache.Counters) {
 	m.OneCounter("replication_sent_bytes_total", "Bytes sent on the streams of the cache.", c.BytesSent)
 	m.OneCounter("replication_received_bytes_total", "Bytes received on the streams of the cache.", c.BytesReceived)
 	m.OneCounter("replication_snapshots_total", "Complete copies of the cache that were sent or received.", c.Snapshots)
@@ -256,7 +257,7 @@ func writeCacheCounters(m *admin.Metrics, c cache.Counters) {
 }
 
 // writeHooks writes the metrics about hook events and their plugins.
-func writeHooks(m *admin.Metrics, s profiler.Stats) {
+func writeHooks(m *promtext.Metrics, s profiler.Stats) {
 	m.OneGauge("hooks_open", "Messages whose workflow has begun here and not ended.", float64(s.Open))
 	m.OneCounter("hooks_events_total", "Hook events that were passed to plugins.", s.Events)
 	m.OneCounter("hooks_dropped_total", "Hook events that a plugin did not receive, because its queue was full.",
@@ -271,7 +272,7 @@ func writeHooks(m *admin.Metrics, s profiler.Stats) {
 }
 
 // counters writes a counter metric with one labeled series for each key of the map.
-func counters[W ~string](m *admin.Metrics, name, help, label string, values map[W]uint64) {
+func counters[W ~string](m *promtext.Metrics, name, help, label string, values map[W]uint64) {
 	m.Counter(name, help)
 	for _, word := range slices.Sorted(maps.Keys(values)) {
 		m.Value(float64(values[word]), label, string(word))

@@ -3,7 +3,7 @@ package diagnose
 import (
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/promtext"
 )
 
 // This file measures outages for the history and the metrics. They count from the first failed health check, whereas
@@ -45,7 +45,7 @@ func (f *Facts) nextDowntime(u Uptime) downtime {
 }
 
 // writeOutages writes the metrics about outages.
-func (f *Facts) writeOutages(m *admin.Metrics) {
+func (f *Facts) writeOutages(m *promtext.Metrics) {
 	m.OneFlag("outage",
 		"1 while the service does not work, as seen from here. Only the master sees the first failed health checks.",
 		f.Uptime.IsDown())

@@ -12,6 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/internal/promtext"
 )
 
 // The tests in statements_*_test.go show that each condition of a statement counts. This file has their helpers.
@@ -58,7 +59,7 @@ func everythingShown(f *Facts) string {
 		fmt.Fprintf(&text, "%+v\n", section)
 	}
 
-	var metrics admin.Metrics
+	var metrics promtext.Metrics
 	f.WriteMetrics(&metrics, Counters{LogDropped: new(uint64(7))})
 	for line := range strings.Lines(metrics.String()) {
 		if !strings.HasPrefix(line, "#") {

@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/internal/promtext"
 	"github.com/interlok-ha/interlok-ha/internal/vip"
 )
 
@@ -58,7 +59,7 @@ func TestAlarms(t *testing.T) {
 	if st.Advice[0].Code != admin.AdviceKeyUnset || !slices.Equal(st.Alarms, alarms) {
 		t.Errorf("the alarms are %q, want %q", st.Alarms, alarms)
 	}
-	var m admin.Metrics
+	var m promtext.Metrics
 	f.WriteMetrics(&m, Counters{})
 	want := []string{"interlok_ha_alarms 1"}
 	for _, code := range admin.Problems() {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/promtext"
 )
 
 // api answers the HTTP requests to one listener. Each listener has an api of its own with its own limits, so
@@ -22,7 +23,7 @@ import (
 type api struct {
 	Config
 	mux *http.ServeMux
-	own func(*admin.Metrics) // adds the metrics of the server itself; may be nil
+	own func(*promtext.Metrics) // adds the metrics of the server itself; may be nil
 
 	streams, workers, waits, lists, slow *semaphore
 }
@@ -38,7 +39,7 @@ type route struct {
 type handler func(http.ResponseWriter, *http.Request) (answer any, err error)
 
 // newAPI returns an api with the handlers of all routes.
-func newAPI(cfg Config, own func(*admin.Metrics)) *api {
+func newAPI(cfg Config, own func(*promtext.Metrics)) *api {
 	a := &api{
 		Config: cfg, mux: http.NewServeMux(), own: own,
 		streams: newSemaphore(maxStreams, admin.KindFull), workers: newSemaphore(maxWorkers, admin.KindFull), waits: newSemaphore(maxWaits, admin.KindBusy), lists: newSemaphore(maxLists, admin.KindBusy), slow: newSemaphore(maxSlow, admin.KindBusy),

@@ -18,6 +18,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/promtext"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -425,7 +426,7 @@ var operations = []operation{
 	{path: "/v1/openapi.json", methods: reads, summary: "Return the OpenAPI document",
 		answers: map[int]any{200: object{}}, tries: []try{{"/v1/openapi.json", "", 200}}},
 	{path: "/metrics", methods: reads, summary: "Return the metrics for Prometheus",
-		answers: map[int]any{200: metricsText{}}, kind: admin.MetricsType, tries: []try{{"/metrics", "", 200}}},
+		answers: map[int]any{200: metricsText{}}, kind: promtext.ContentType, tries: []try{{"/metrics", "", 200}}},
 	{path: "/healthz", methods: probes,
 		summary: "Answer 200 as long as the instance is alive",
 		answers: map[int]any{200: probeAnswer{}}, tries: []try{{"/healthz", "", 200}}},

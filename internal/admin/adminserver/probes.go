@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/promtext"
 )
 
 //go:embed openapi.json
@@ -19,13 +20,13 @@ func (a *api) openAPI(w http.ResponseWriter, _ *http.Request) (any, error) {
 }
 
 func (a *api) sendMetrics(w http.ResponseWriter, _ *http.Request) (any, error) {
-	var m admin.Metrics
-	for _, write := range []func(*admin.Metrics){a.Metrics, a.own} {
+	var m promtext.Metrics
+	for _, write := range []func(*promtext.Metrics){a.Metrics, a.own} {
 		if write != nil {
 			write(&m)
 		}
 	}
-	writeBytes(w, http.StatusOK, admin.MetricsType, []byte(m.String()))
+	writeBytes(w, http.StatusOK, promtext.ContentType, []byte(m.String()))
 	return nil, nil
 }
 

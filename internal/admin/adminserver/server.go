@@ -15,6 +15,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/promtext"
 )
 
 // Limits of the API's servers.
@@ -48,7 +49,7 @@ type Config struct {
 	Command *CommandPort
 	// Metrics writes the metrics of the instance for GET /metrics. The server adds its own metrics.
 	// Metrics may be nil.
-	Metrics func(*admin.Metrics)
+	Metrics func(*promtext.Metrics)
 	Log     zerolog.Logger
 }
 

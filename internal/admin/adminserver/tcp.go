@@ -19,6 +19,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/promtext"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
@@ -229,7 +230,7 @@ func (c *tcpCounts) reject(cause string) {
 }
 
 // ownMetrics writes the metrics of the HTTP API over TCP.
-func (s *Server) ownMetrics(m *admin.Metrics) {
+func (s *Server) ownMetrics(m *promtext.Metrics) {
 	if s.cfg.TCP == nil {
 		return
 	}

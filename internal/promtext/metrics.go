@@ -1,4 +1,4 @@
-package admin
+package promtext
 
 import (
 	"strconv"
@@ -17,8 +17,8 @@ type Metrics struct {
 // metricsPrefix is the beginning of the names of all metrics.
 const metricsPrefix = "interlok_ha_"
 
-// MetricsType is the Content-Type of the Prometheus text format.
-const MetricsType = "text/plain; version=0.0.4; charset=utf-8"
+// ContentType is the Content-Type of the Prometheus text format.
+const ContentType = "text/plain; version=0.0.4; charset=utf-8"
 
 // Gauge begins a family of metrics whose values can rise and fall. name is given without the common prefix,
 // and ends with the unit of the values.
