@@ -12,6 +12,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
@@ -32,7 +33,7 @@ func TestSalvage(t *testing.T) {
 		t.Errorf("Salvage against the same log = %+v, %v, want nothing", lost, err)
 	}
 
-	other := []Term{{Epoch: 1, Master: InstanceID{1}.String(), From: 1}}
+	other := []cachetypes.LogTerm{{Epoch: 1, Master: InstanceID{1}.String(), From: 1}}
 	lost, shared, err := withoutMaps.Salvage(bytes.NewReader(file), other, 100)
 	if len(lost) != 1 || !lost[0].InFlight || lost[0].Existed || shared != 0 || err != nil {
 		t.Errorf("Salvage against another log = %+v, %d, %v, want one new entry in flight and no shared record",
@@ -129,7 +130,7 @@ func salvageMadeCopy(t *testing.T, file []byte, last uint64) []Salvaged {
 	var cfg Config
 	asMaps(evictWhenFull)(&cfg)
 
-	terms := []Term{{Epoch: 1, Master: madeTerm.term.Instance.String(), From: 1}}
+	terms := []cachetypes.LogTerm{{Epoch: 1, Master: madeTerm.term.Instance.String(), From: 1}}
 	lost, _, err := cfg.Maps.Salvage(bytes.NewReader(file), terms, last)
 	if err != nil {
 		t.Fatal(err)

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/failure"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
@@ -13,9 +13,9 @@ import (
 // Errors that callers can test for with errors.Is.
 var (
 	// ErrNotMaster is returned by Start on an instance that is not master. It is the same as in package ha.
-	ErrNotMaster = cache.ErrNotMaster
+	ErrNotMaster = cachetypes.ErrNotMaster
 	// ErrFull is returned by Start if the cache has no room for another run, or for one with that order key.
-	ErrFull = cache.ErrFull
+	ErrFull = cachetypes.ErrFull
 	// ErrDiffers is returned by Start and Submit if the run exists with another input. That run is committed, and
 	// nothing else was started.
 	ErrDiffers = errors.New("the run exists with another input")

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
 // DefaultCache is the name of the default cache. If no cache has this name, the first one is the
@@ -77,7 +77,7 @@ type CacheStats struct {
 	// Position is the current position in the log. A listing returns it as [CachePage].Position.
 	Position string `json:"-"`
 	// Terms lists the terms of the log, if the request has the parameter "terms".
-	Terms []cache.Term `json:"terms,omitempty"`
+	Terms []cachetypes.LogTerm `json:"terms,omitempty"`
 	// Remembered lists the workflows that have archived ids, or have declared a time with profiler.Remember.
 	Remembered []Remembered `json:"remembered,omitempty"`
 	// MemoryBytes is the memory that the entries of all caches take, including their bookkeeping.

@@ -7,12 +7,13 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
 // CacheLog is implemented by [Caches] that give access to positions in their log.
 type CacheLog interface {
 	// Terms returns the terms of the log, the oldest first.
-	Terms() []cache.Term
+	Terms() []cachetypes.LogTerm
 	// WatchFrom is like [Caches].Watch, but begins with the change after a position.
 	WatchFrom(ctx context.Context, name string, at cache.Pos, each func([]admin.CacheChange) bool) error
 }
