@@ -1,12 +1,9 @@
-// Package admin contains the HTTP API of a running instance, which is served on a Unix socket and optionally over TCP.
-// Most programs need only package ha, flow or profiler, and do not import this one.
+// Package admin has the types of an instance's HTTP API, and what its two sides have to agree on. Package adminserver
+// serves the API, and package adminclient calls it. This package and the client must not import the cache, because
+// package flow links them.
 //
-// The package also contains the client that the command line uses on the socket.
-//
-// [Server] serves a [Node], its [Caches] and its [Steps], which package instance implements. [Client] calls
-// one instance, and [Find] finds the instance that runs on this machine. Scripts read the JSON of
-// [Status], [Event], [Step] and the types of the cache. So fields may be added to these types, but none
-// may be changed or removed.
+// Scripts read the JSON of [Status], [Event], [Step] and the types of the cache. So fields may be added to these
+// types, but none may be changed or removed.
 //
 // The routes are listed in docs/reference/http.md, and each instance serves them as an OpenAPI document at
 // /v1/openapi.json.
@@ -20,17 +17,6 @@
 // key together with afterEncoding=base64. A slave answers from its copy of the cache. The field copy
 // then says whose copy it is, and how many records it lacks. Only the master accepts writes. The error
 // of a slave contains the master's name.
-//
-// On Linux only the user of the instance and root can use the socket. Its folder has mode 0700 and the
-// socket 0600, and the kernel reports which user connects. Whoever can become that user can use
-// the whole API. If the socket is under /run/interlok-ha, as for services, other users may read the
-// public paths.
-//
-// Over TCP ([TCP]) everybody may read the public paths: status, history, members, metrics, the probes and the OpenAPI
-// file. All other requests need a bearer token, also on loopback. Without the token, and for other users of the socket,
-// the public paths have codes, counts and names, but no free text; see [Status].Redacted. A request without the token
-// is rejected if it uses a host name that is not this instance's, unless it is a probe. Requests from pages of other
-// web sites are always rejected. SECURITY.md has the details.
 //
 // If the cache changes while a client reads page after page, the pages may not fit together. The
 // instance closes a stream whose reader is too slow, so a reader can miss events. If possible, the last

@@ -1,3 +1,4 @@
+// Package promtext writes metrics in Prometheus' text format.
 package promtext
 
 import (

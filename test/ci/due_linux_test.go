@@ -28,6 +28,7 @@ func TestJavaIsDueIfTheClientOrItsRoutesHaveChanged(t *testing.T) {
 		"internal/admin/steps.go":          "ok",
 		"instance/internal/steps/steps.go": "ok",
 		"internal/ledger/ledger.go":        "ok",
+		"internal/admin/adminserver/a.go":  "ok",
 		"internal/admin/steps_test.go":     "not due",
 		"clients/java/README.md":           "not due",
 		"flow/items.go":                    "not due",
