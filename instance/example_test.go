@@ -13,8 +13,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/socketdir"
 )
 
-// A tool reads the status and the cache of an instance through its socket. On a server, [adminclient.Find] finds that socket
-// under /run/interlok-ha.
+// A tool reads the status and the cache of an instance through its socket. On a server, [adminclient.Find] finds that
+// socket under /run/interlok-ha.
 func Example_tool() {
 	withInstance(func(ctx context.Context, socket string) error {
 		client := adminclient.New(socket)

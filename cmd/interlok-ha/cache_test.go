@@ -126,7 +126,8 @@ func (f *fakeCache) List(cache string, q admin.CacheQuery) (list []admin.CacheEn
 	}
 	slices.SortFunc(all, func(a, b *fakeEntry) int { return cmp.Compare(a.key, b.key) })
 	for _, e := range all {
-		if d := e.describe(); e.key > q.After && cacheentry.Fits(q, &d) && len(list) < q.Limit && cache == "FAILOVER_CACHE" {
+		if d := e.describe(); e.key > q.After && cacheentry.Fits(q, &d) && len(list) < q.Limit &&
+			cache == "FAILOVER_CACHE" {
 			list = append(list, d)
 		}
 	}

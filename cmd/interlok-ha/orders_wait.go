@@ -58,7 +58,9 @@ func (a *app) explainWait(ctx context.Context, c *adminclient.Client) (stop func
 
 // showProgress watches the status until stop is called, and prints the text of describe whenever it is new and not
 // empty. c may be nil.
-func (a *app) showProgress(ctx context.Context, c *adminclient.Client, describe func(admin.Status) string) (stop func()) {
+func (a *app) showProgress(
+	ctx context.Context, c *adminclient.Client, describe func(admin.Status) string,
+) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {

@@ -39,7 +39,11 @@ func DescribeEntry(key string, value []byte, inFlight bool) admin.CacheEntry {
 		e.Parcels = m.Parcels
 		e.PartOf = m.PartOf
 		for _, s := range m.Open() {
-			e.Open = append(e.Open, admin.OpenStep{Step: s.Name, Kind: strings.ToLower(s.Kind.String()), Attempt: s.Attempt})
+			e.Open = append(e.Open, admin.OpenStep{
+				Step:    s.Name,
+				Kind:    strings.ToLower(s.Kind.String()),
+				Attempt: s.Attempt,
+			})
 		}
 		addPublishes(&e, &m)
 	}

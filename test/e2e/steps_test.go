@@ -91,7 +91,12 @@ if [ "$1" = o-3 ] && mkdir %[3]s; then exec sleep 1000; fi
 		}
 	}
 	// A slave takes no steps.
-	_, err = adminclient.New(c.Socket(others[0].Name)).Report(context.Background(), 0, admin.Step{ID: "x", Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted})
+	_, err = adminclient.New(c.Socket(others[0].Name)).Report(context.Background(), 0, admin.Step{
+		ID:    "x",
+		Kind:  admin.StepWorkflow,
+		Step:  "orders",
+		Phase: admin.StepStarted,
+	})
 	if admin.KindOf(err) != admin.KindNotMaster || !strings.Contains(err.Error(), m.Name+" is") {
 		t.Errorf("a step reported to a slave: %v", err)
 	}

@@ -87,7 +87,8 @@ const introduction = "# HTTP API\n\n" +
 	"Each instance serves the API on its Unix socket, and over TCP if `failover.admin.listen` is set. " +
 	"[monitor.md](../monitor.md#the-http-api) has examples.\n\n" +
 	"This page lists the [routes](#routes) and the [errors](#errors), and the fields of a [step](#step) and of an " +
-	"[error](#problem). The fields of all other types are in [openapi.json](../../internal/admin/adminserver/openapi.json), which each " +
+	"[error](#problem). The fields of all other types are in " +
+	"[openapi.json](../../internal/admin/adminserver/openapi.json), which each " +
 	"instance serves at `/v1/openapi.json`. The Go packages [admin](../../internal/admin) and " +
 	"[flowapi](../../internal/flowapi) explain those fields: try `go doc ./internal/admin Status`. " +
 	"Later releases may add fields to the answers.\n\n" +
@@ -98,7 +99,8 @@ const introduction = "# HTTP API\n\n" +
 	"[only codes, counts and names](../../SECURITY.md#what-a-stranger-reads) |\n" +
 	"| token | a caller with the API token, which is in `failover.admin.token.file` |\n"
 
-// TestReference describes the HTTP API by internal/admin/adminserver/openapi.json, and the fields of two types by their comments in Go.
+// TestReference describes the HTTP API by internal/admin/adminserver/openapi.json, and the fields of two types by their
+// comments in Go.
 func TestReference(t *testing.T) {
 	var api document
 	if err := json.Unmarshal([]byte(read(t, "internal/admin/adminserver/openapi.json")), &api); err != nil {

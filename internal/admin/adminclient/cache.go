@@ -203,14 +203,16 @@ func stream[T any](ctx context.Context, c *Client, path, what string) iter.Seq2[
 	}
 }
 
-// CacheWatchFrom is like [Client.CacheWatch], but begins after the [admin.CachePage].Position of a listing. If the instance
-// no longer has that position, the only change has the operation [admin.OpCut].
+// CacheWatchFrom is like [Client.CacheWatch], but begins after the [admin.CachePage].Position of a listing. If the
+// instance no longer has that position, the only change has the operation [admin.OpCut].
 func (c *Client) CacheWatchFrom(ctx context.Context, name, position string) iter.Seq2[admin.CacheChange, error] {
 	return stream[admin.CacheChange](ctx, c, withQuery(entryPath(name, ""), "watch", 1, "from", position), "changes")
 }
 
 // CacheWatchPrefix is like [Client.CacheWatchFrom] for the keys that begin with prefix.
-func (c *Client) CacheWatchPrefix(ctx context.Context, name, position, prefix string) iter.Seq2[admin.CacheChange, error] {
+func (c *Client) CacheWatchPrefix(
+	ctx context.Context, name, position, prefix string,
+) iter.Seq2[admin.CacheChange, error] {
 	path := withQuery(entryPath(name, ""), "watch", 1, "from", position, "prefix", prefix)
 	return stream[admin.CacheChange](ctx, c, path, "changes")
 }

@@ -188,7 +188,11 @@ func (c *Client) do(ctx context.Context, method, path string, body any, read fun
 	}
 	var p admin.Problem
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&p); err != nil || p.Detail == "" {
-		return &admin.Error{Kind: admin.KindInternal, Detail: fmt.Sprintf("the instance answered %s to %s", resp.Status, path), Err: err}
+		return &admin.Error{
+			Kind:   admin.KindInternal,
+			Detail: fmt.Sprintf("the instance answered %s to %s", resp.Status, path),
+			Err:    err,
+		}
 	}
 	e := errorOf(p, resp.Header)
 	if p.Taken != nil {
@@ -233,10 +237,16 @@ func (c *Client) noResponseError(err error) error {
 	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("given up: %w", err)
 	case errors.Is(err, errSilent), errors.Is(err, context.DeadlineExceeded):
-		return &admin.Error{Kind: admin.KindNotReached, Detail: fmt.Sprintf("no answer in time from %s on %s", c.name(), c.path),
-			Mend: "check whether its process is stopped (kill -CONT lets it continue), or the machine overloaded; the request may still be carried out", Err: err}
+		return &admin.Error{Kind: admin.KindNotReached,
+			Detail: fmt.Sprintf("no answer in time from %s on %s", c.name(), c.path),
+			Mend: "check whether its process is stopped (kill -CONT lets it continue), or the machine " +
+				"overloaded; the request may still be carried out", Err: err}
 	}
-	return &admin.Error{Kind: admin.KindNotReached, Detail: fmt.Sprintf("no instance answers on %s: %v", c.path, admin.Cause(err)), Err: err}
+	return &admin.Error{
+		Kind:   admin.KindNotReached,
+		Detail: fmt.Sprintf("no instance answers on %s: %v", c.path, admin.Cause(err)),
+		Err:    err,
+	}
 }
 
 // History returns the terms of all masters.

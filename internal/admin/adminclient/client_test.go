@@ -27,7 +27,8 @@ func TestClientGivesUp(t *testing.T) {
 	defer l.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if _, err := New(path).Status(ctx); admin.KindOf(err) != admin.KindNotReached || !strings.Contains(err.Error(), "in time") {
+	if _, err := New(path).Status(ctx); admin.KindOf(err) != admin.KindNotReached ||
+		!strings.Contains(err.Error(), "in time") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -55,7 +56,8 @@ func TestClientGivesUpOrder(t *testing.T) {
 		},
 	} {
 		err := order()
-		if e, ok := errors.AsType[*admin.Error](err); !ok || e.Kind != admin.KindNotReached || !strings.HasPrefix(e.Detail, "no answer in time from a ") || !strings.Contains(e.Mend, "kill -CONT") {
+		if e, ok := errors.AsType[*admin.Error](err); !ok || e.Kind != admin.KindNotReached ||
+			!strings.HasPrefix(e.Detail, "no answer in time from a ") || !strings.Contains(e.Mend, "kill -CONT") {
 			t.Errorf("%s: %#v", name, err)
 		}
 	}

@@ -39,15 +39,20 @@ func Find(dir, cluster, name string) (Found, error) {
 		return all[0], nil
 	}
 	if len(all) > 1 {
-		return Found{}, &admin.Error{Kind: admin.KindAmbiguous, Detail: fmt.Sprintf("%d instances answer here: %s", len(all), namesOf(all)),
-			Mend: "choose one with --instance NAME, and --cluster CLUSTER if two have that name"}
+		return Found{}, &admin.Error{Kind: admin.KindAmbiguous,
+			Detail: fmt.Sprintf("%d instances answer here: %s", len(all), namesOf(all)),
+			Mend:   "choose one with --instance NAME, and --cluster CLUSTER if two have that name"}
 	}
 	mend := "start one with `interlok-ha run`, or give its --socket PATH"
 	if others, err := FindAll(dir, "", ""); err == nil && len(others) > 0 {
 		mend = "these instances run here: " + namesOf(others)
 	}
 	place := socketPath(dir, cmp.Or(cluster, "*"), cmp.Or(name, "*"))
-	return Found{}, &admin.Error{Kind: admin.KindNotReached, Detail: "no instance runs here: none answers on " + place, Mend: mend}
+	return Found{}, &admin.Error{
+		Kind:   admin.KindNotReached,
+		Detail: "no instance runs here: none answers on " + place,
+		Mend:   mend,
+	}
 }
 
 func namesOf(all []Found) string {

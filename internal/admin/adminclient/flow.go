@@ -174,7 +174,11 @@ func (c *FlowClient) postOnce(
 }
 
 func (c *FlowClient) notReached(err error) error {
-	return &admin.Error{Kind: admin.KindNotReached, Detail: fmt.Sprintf("no answer on %s: %v", c.path, admin.Cause(err)), Err: err}
+	return &admin.Error{
+		Kind:   admin.KindNotReached,
+		Detail: fmt.Sprintf("no answer on %s: %v", c.path, admin.Cause(err)),
+		Err:    err,
+	}
 }
 
 // flowError decodes the error in the body of a response.

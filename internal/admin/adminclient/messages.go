@@ -22,7 +22,9 @@ func (c *Client) Messages(ctx context.Context, q admin.MessageQuery) (admin.Mess
 
 // WalkMessages is like [Client.Messages], but passes the messages to visit, and keeps none. visit must not block,
 // because the instance disconnects a slow reader.
-func (c *Client) WalkMessages(ctx context.Context, q admin.MessageQuery, visit func(admin.Message)) (p admin.MessagePage, err error) {
+func (c *Client) WalkMessages(
+	ctx context.Context, q admin.MessageQuery, visit func(admin.Message),
+) (p admin.MessagePage, err error) {
 	first := messageQueryPath(q, admin.MessagesPath, "limit", min(q.Limit, admin.MaxMessages))
 	err = c.readMessages(ctx, first, func(d *json.Decoder) error { return d.Decode(&p) })
 	if err != nil {
@@ -95,7 +97,9 @@ func (c *Client) CancelMessage(ctx context.Context, of admin.MessageRef, timeout
 	return c.changeMessage(ctx, admin.MessagesCancel, of, timeout)
 }
 
-func (c *Client) changeMessage(ctx context.Context, path string, of admin.MessageRef, d time.Duration) (admin.Message, error) {
+func (c *Client) changeMessage(
+	ctx context.Context, path string, of admin.MessageRef, d time.Duration,
+) (admin.Message, error) {
 	body := admin.MessageBody{
 		Workflow:  of.Workflow,
 		TimeoutMs: timeoutMs(d),

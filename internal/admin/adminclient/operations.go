@@ -31,9 +31,9 @@ func (c *Client) CancelSwitchover(ctx context.Context) (admin.Status, error) {
 // Drain makes the instance resign if it is master, and keeps it from becoming master again until Resume is called.
 //
 // If the instance is master or is drained already, and force is false, Drain succeeds only when the service has worked
-// on another machine for five seconds. If no instance is left that can run the service, the error has [admin.KindRefused],
-// and the call that has drained the master undoes that. After ten minutes, or shortly before the deadline of ctx, the
-// error has [admin.KindTimeout], and the instance stays drained.
+// on another machine for five seconds. If no instance is left that can run the service, the error has
+// [admin.KindRefused], and the call that has drained the master undoes that. After ten minutes, or shortly before the
+// deadline of ctx, the error has [admin.KindTimeout], and the instance stays drained.
 func (c *Client) Drain(ctx context.Context, force bool) (admin.Status, error) {
 	wait := admin.LongestServiceWait
 	if deadline, ok := ctx.Deadline(); ok {
@@ -60,5 +60,6 @@ func (c *Client) Members(ctx context.Context) (admin.Members, error) {
 // RemoveMember removes a member for good, and returns the remaining ones. A running member that no spare can replace
 // is removed only if confirmed is true.
 func (c *Client) RemoveMember(ctx context.Context, name string, confirmed bool) (admin.Members, error) {
-	return call[admin.Members](ctx, c, http.MethodPost, "/v1/members/rm", admin.RemoveMemberBody{Name: name, Yes: confirmed})
+	return call[admin.Members](ctx, c, http.MethodPost, "/v1/members/rm",
+		admin.RemoveMemberBody{Name: name, Yes: confirmed})
 }

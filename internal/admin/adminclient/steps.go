@@ -11,8 +11,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
-// Report sends steps to the instance, which records them in order; see [adminserver.Steps]. After an error, the answer's
-// Taken field counts the recorded steps, and the rest may be sent again. timeout limits the wait for
+// Report sends steps to the instance, which records them in order; see [adminserver.Steps]. After an error, the
+// answer's Taken field counts the recorded steps, and the rest may be sent again. timeout limits the wait for
 // commits. Zero selects the instance's default.
 func (c *Client) Report(ctx context.Context, timeout time.Duration, steps ...admin.Step) (admin.StepsAnswer, error) {
 	for i, s := range steps {

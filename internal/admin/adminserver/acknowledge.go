@@ -48,7 +48,10 @@ func (a *api) acknowledgeMessages(ctx context.Context, body admin.AcknowledgeBod
 
 	node, ok := a.Node.(messageAcknowledger)
 	if !ok {
-		return nil, &admin.Error{Kind: admin.KindRefused, Detail: "this instance has no messages that can be acknowledged"}
+		return nil, &admin.Error{
+			Kind:   admin.KindRefused,
+			Detail: "this instance has no messages that can be acknowledged",
+		}
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, acknowledgeTimeout)

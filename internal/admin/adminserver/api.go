@@ -42,7 +42,9 @@ type handler func(http.ResponseWriter, *http.Request) (answer any, err error)
 func newAPI(cfg Config, own func(*promtext.Metrics)) *api {
 	a := &api{
 		Config: cfg, mux: http.NewServeMux(), own: own,
-		streams: newSemaphore(maxStreams, admin.KindFull), workers: newSemaphore(maxWorkers, admin.KindFull), waits: newSemaphore(maxWaits, admin.KindBusy), lists: newSemaphore(maxLists, admin.KindBusy), slow: newSemaphore(maxSlow, admin.KindBusy),
+		streams: newSemaphore(maxStreams, admin.KindFull), workers: newSemaphore(maxWorkers, admin.KindFull),
+		waits: newSemaphore(maxWaits, admin.KindBusy), lists: newSemaphore(maxLists, admin.KindBusy),
+		slow: newSemaphore(maxSlow, admin.KindBusy),
 	}
 	methods := map[string][]string{}
 	for _, r := range a.routes() {
@@ -57,12 +59,21 @@ func newAPI(cfg Config, own func(*promtext.Metrics)) *api {
 		allow := strings.Join(slices.Sorted(slices.Values(names)), ", ")
 		a.mux.HandleFunc(path, a.answer(func(w http.ResponseWriter, r *http.Request) (any, error) {
 			w.Header().Set("Allow", allow)
-			return nil, &admin.Error{Kind: admin.KindMethod, Detail: fmt.Sprintf("%s does not take %s", r.URL.Path, r.Method), Mend: "use " + allow}
+			return nil, &admin.Error{
+				Kind:   admin.KindMethod,
+				Detail: fmt.Sprintf("%s does not take %s", r.URL.Path, r.Method),
+				Mend:   "use " + allow,
+			}
 		}))
 	}
 	a.mux.HandleFunc("/", a.answer(func(_ http.ResponseWriter, r *http.Request) (any, error) {
 		detail := "no such path: " + r.URL.Path
-		return nil, &admin.Error{Kind: admin.KindUnknown, Detail: detail, Mend: "try /v1/status", State: admin.StateUnsupported}
+		return nil, &admin.Error{
+			Kind:   admin.KindUnknown,
+			Detail: detail,
+			Mend:   "try /v1/status",
+			State:  admin.StateUnsupported,
+		}
 	}))
 	return a
 }
@@ -73,12 +84,19 @@ func (a *api) answer(h handler) http.HandlerFunc {
 		defer func() {
 			if v := recover(); v != nil {
 				a.Log.Error().Interface("panic", v).Str("path", r.URL.Path).Msg("admin request failed")
-				writeProblem(w, &admin.Error{Kind: admin.KindInternal, Detail: "an internal error of interlok-ha; its log has the details"})
+				writeProblem(w, &admin.Error{
+					Kind:   admin.KindInternal,
+					Detail: "an internal error of interlok-ha; its log has the details",
+				})
 			}
 		}()
 		answer, err := h(w, r)
 		if r.Context().Err() != nil && errors.Is(err, context.Canceled) { // the instance is stopping, or the client has hung up and will not read the answer
-			err = &admin.Error{Kind: admin.KindUnavailable, Detail: "the instance is stopping; the request may have been carried out nevertheless", Err: err}
+			err = &admin.Error{
+				Kind:   admin.KindUnavailable,
+				Detail: "the instance is stopping; the request may have been carried out nevertheless",
+				Err:    err,
+			}
 		}
 		if b, raw := answer.([]byte); err == nil && raw {
 			writeBytes(w, http.StatusOK, "application/octet-stream", b)
@@ -176,7 +194,8 @@ func operationHandler[T any](a *api, carryOut func(ctx context.Context, body T) 
 			return nil, err
 		}
 		answer, err := carryOut(r.Context(), body)
-		if err == nil || admin.KindOf(err) == admin.KindTimeout { // after a timeout the operation may still be carried out
+		// After a timeout the operation may still be carried out.
+		if err == nil || admin.KindOf(err) == admin.KindTimeout {
 			a.recordOrder(r, body)
 		}
 		return answer, err
@@ -231,7 +250,10 @@ func (a *api) wait(_ http.ResponseWriter, r *http.Request) (any, error) {
 	node, ok := a.Node.(Waiter)
 	pid, err := callerPID(r)
 	if !ok || err != nil {
-		return nil, &admin.Error{Kind: admin.KindRefused, Detail: "only the command started by this instance may wait for it to become master"}
+		return nil, &admin.Error{
+			Kind:   admin.KindRefused,
+			Detail: "only the command started by this instance may wait for it to become master",
+		}
 	}
 	return node.Wait(r.Context(), pid)
 }

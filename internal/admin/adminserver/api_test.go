@@ -116,7 +116,8 @@ func TestParseMaintenance(t *testing.T) {
 		"", "0", "0s", "-1s", "-9999999h", "soon", "9999999", "99999999999999999999x",
 	} {
 		d, err := admin.ParseMaintenance(text)
-		if e, ok := errors.AsType[*admin.Error](err); !ok || e.Kind != admin.KindUsage || !strings.Contains(e.Detail, "49 days") || e.Mend == "" || d != 0 {
+		if e, ok := errors.AsType[*admin.Error](err); !ok || e.Kind != admin.KindUsage ||
+			!strings.Contains(e.Detail, "49 days") || e.Mend == "" || d != 0 {
 			t.Errorf("%q: got %v, %v", text, d, err)
 		}
 	}
@@ -135,7 +136,10 @@ func TestSlaveRoutes(t *testing.T) {
 // The JSON of a status is fixed; see the package comment.
 func TestStatusGolden(t *testing.T) {
 	full, bare := newFakeNode(), newFakeNode()
-	bare.status = admin.Status{Cluster: "c", Instance: admin.Instance{Name: "w", Role: admin.RoleSlave, State: admin.StateListening}}
+	bare.status = admin.Status{
+		Cluster:  "c",
+		Instance: admin.Instance{Name: "w", Role: admin.RoleSlave, State: admin.StateListening},
+	}
 	golden(t, "status.golden", ask(full, "GET", "/v1/status", "").Body.String()+ask(bare, "GET", "/v1/status", "").Body.String())
 }
 

@@ -58,7 +58,8 @@ var publicPaths = map[string]bool{
 var operationPaths = map[string]bool{
 	"/v1/switchover": true, "/v1/drain": true, "/v1/resume": true, "/v1/promote": true, "/v1/maintenance": true,
 	"/v1/forget": true, "/v1/acknowledge": true, "/v1/fence/confirm": true, "/v1/members/rm": true,
-	admin.MessagesRetry: true, admin.MessagesCancel: true, admin.AcknowledgeMessagesPath: true, admin.CancelHandoverPath: true,
+	admin.MessagesRetry: true, admin.MessagesCancel: true, admin.AcknowledgeMessagesPath: true,
+	admin.CancelHandoverPath: true,
 }
 
 func newAuth(next http.Handler, s *Server, l *tcpListener) *authMiddleware {
@@ -159,7 +160,10 @@ func (m *authMiddleware) checkRequest(r *http.Request) (cause string, err error)
 	}
 
 	if m.isCrossSite(r, open) {
-		return rejectSite, &admin.Error{Kind: admin.KindForbidden, Detail: "the request comes from a page of another web site"}
+		return rejectSite, &admin.Error{
+			Kind:   admin.KindForbidden,
+			Detail: "the request comes from a page of another web site",
+		}
 	}
 
 	// Requiring the token also blocks cross-site requests from HTML forms and image tags, which cannot set an

@@ -54,7 +54,15 @@ var _ Caches = (*fakeCaches)(nil)
 
 func newFakeCaches() *fakeCaches {
 	return &fakeCaches{
-		stats:   admin.CacheStats{Instance: "a", Role: admin.RoleMaster, Epoch: 3, Seq: 1234, Caches: []admin.NamedCache{{Name: "other"}, {Name: admin.DefaultCache, Entries: 10, InFlight: 2, Orphans: 1}}},
+		stats: admin.CacheStats{
+			Instance: "a",
+			Role:     admin.RoleMaster,
+			Epoch:    3,
+			Seq:      1234,
+			Caches: []admin.NamedCache{
+				{Name: "other"}, {Name: admin.DefaultCache, Entries: 10, InFlight: 2, Orphans: 1},
+			},
+		},
 		entries: map[string]fakeEntry{},
 	}
 }
@@ -135,7 +143,10 @@ func (f *fakeCaches) Get(cache, key string, orphan bool) (admin.CacheEntry, []by
 	}
 	e, ok := f.entries[key]
 	if !ok || orphan {
-		return admin.CacheEntry{}, nil, &admin.Error{Kind: admin.KindUnknown, Detail: fmt.Sprintf("no entry %q in %s", key, cache)}
+		return admin.CacheEntry{}, nil, &admin.Error{
+			Kind:   admin.KindUnknown,
+			Detail: fmt.Sprintf("no entry %q in %s", key, cache),
+		}
 	}
 	return cacheentry.DescribeEntry(key, e.value, e.inFlight), e.value, nil
 }
@@ -227,7 +238,17 @@ func TestOpenSteps(t *testing.T) {
 		t.Fatalf("page = %+v, error = %v, want 2 entries", p, err)
 	}
 	e := p.Entries[0]
-	if want := []admin.OpenStep{{Step: "publish", Kind: admin.StepProducer, Attempt: 1}, {Step: "publish", Kind: admin.StepProducer, Attempt: 2}, {Step: "enrich", Kind: admin.StepService, Attempt: 2}}; !slices.Equal(e.Open, want) {
+	if want := []admin.OpenStep{
+		{
+			Step:    "publish",
+			Kind:    admin.StepProducer,
+			Attempt: 1,
+		}, {
+			Step:    "publish",
+			Kind:    admin.StepProducer,
+			Attempt: 2,
+		}, {Step: "enrich", Kind: admin.StepService, Attempt: 2},
+	}; !slices.Equal(e.Open, want) {
 		t.Errorf("open %v, want %v", e.Open, want)
 	}
 	if !slices.Equal(e.Published, []string{"audit"}) || !slices.Equal(e.Doubt, []string{"publish", "mail"}) {
@@ -332,7 +353,10 @@ func TestCacheWriteFails(t *testing.T) {
 	for _, tt := range []struct {
 		kind admin.Kind
 		code int
-	}{{admin.KindNotMaster, 409}, {admin.KindTooLarge, 413}, {admin.KindFull, 503}, {admin.KindTimeout, 504}, {admin.KindUnavailable, 503}} {
+	}{
+		{admin.KindNotMaster, 409}, {admin.KindTooLarge, 413}, {admin.KindFull, 503}, {admin.KindTimeout, 504},
+		{admin.KindUnavailable, 503},
+	} {
 		c := newFakeCaches()
 		c.fail = &admin.Error{Kind: tt.kind, Detail: "master is b on 192.0.2.7:4711: run it there"}
 		for _, method := range []string{"PUT", "DELETE"} {
@@ -542,9 +566,17 @@ func TestDescribedMessage(t *testing.T) {
 func TestCacheStatsGolden(t *testing.T) {
 	master, slave := newFakeCaches(), newFakeCaches()
 	master.stats.Address, master.stats.Members = "127.0.0.1:4711", 2
-	master.stats.Slaves = []admin.CacheSlave{{Name: "b", ID: "9c", Address: "127.0.0.1:4712", Acked: 1230, Behind: 4, LastContactMs: 2, InStep: true}}
+	master.stats.Slaves = []admin.CacheSlave{
+		{Name: "b", ID: "9c", Address: "127.0.0.1:4712", Acked: 1230, Behind: 4, LastContactMs: 2, InStep: true},
+	}
 	master.stats.Counters = map[string]uint64{"puts": 1234}
-	slave.stats = admin.CacheStats{Instance: "b", Role: admin.RoleSlave, Epoch: 3, Seq: 1230, Copy: &admin.CacheCopy{Of: "a", Connected: true, Behind: 4, LastContactMs: 2, InStep: true}}
+	slave.stats = admin.CacheStats{
+		Instance: "b",
+		Role:     admin.RoleSlave,
+		Epoch:    3,
+		Seq:      1230,
+		Copy:     &admin.CacheCopy{Of: "a", Connected: true, Behind: 4, LastContactMs: 2, InStep: true},
+	}
 	golden(t, "cachestats.golden", askCache(master, "GET", "/v1/cache", "").Body.String()+askCache(slave, "GET", "/v1/cache", "").Body.String())
 }
 

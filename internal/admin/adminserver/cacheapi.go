@@ -248,7 +248,8 @@ func (a *api) digest(w http.ResponseWriter, r *http.Request) (any, error) {
 	// backward compatibility. A client can force the comparison with "?copies=1".
 	if r.URL.RawQuery != "copies=1" {
 		r.SetPathValue("key", "digest")
-		if item, err := a.entryHandler(a.cacheGet)(w, r); admin.KindOf(err) != admin.KindUnknown || r.URL.RawQuery != "" {
+		if item, err := a.entryHandler(a.cacheGet)(w, r); admin.KindOf(err) != admin.KindUnknown ||
+			r.URL.RawQuery != "" {
 			return item, err
 		}
 	}
@@ -414,7 +415,10 @@ func readAll(w http.ResponseWriter, r *http.Request, most int64) ([]byte, error)
 			return nil, &admin.Error{Kind: admin.KindSlow, Detail: "the body did not arrive in time"}
 		}
 		if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-			return nil, &admin.Error{Kind: admin.KindTooLarge, Detail: fmt.Sprintf("the body has more than %d bytes", most)}
+			return nil, &admin.Error{
+				Kind:   admin.KindTooLarge,
+				Detail: fmt.Sprintf("the body has more than %d bytes", most),
+			}
 		}
 		return nil, admin.Usage(fmt.Sprintf("read the body: %v", err), "")
 	}

@@ -64,14 +64,16 @@ func TestClientCache(t *testing.T) {
 	if i, err := c.CacheGet(ctx, admin.DefaultCache, "digest", false); admin.KindOf(err) != admin.KindUnknown {
 		t.Errorf("get of a key that is also a path: %+v, %v", i, err)
 	}
-	if err := c.CachePut(ctx, admin.DefaultCache, "k", make([]byte, maxValueBody+1), false, 0); admin.KindOf(err) != admin.KindTooLarge {
+	if err := c.CachePut(ctx, admin.DefaultCache, "k", make([]byte, maxValueBody+1), false,
+		0); admin.KindOf(err) != admin.KindTooLarge {
 		t.Errorf("a put of too much: %v", err)
 	}
 	if err := c.CachePut(ctx, admin.DefaultCache, "", nil, false, 0); admin.KindOf(err) != admin.KindUsage {
 		t.Errorf("a put without key: %v", err)
 	}
 	f.change(func() { f.full = true })
-	if err := c.CachePut(ctx, admin.DefaultCache, "k", nil, true, time.Nanosecond); admin.KindOf(err) != admin.KindFull {
+	if err := c.CachePut(ctx, admin.DefaultCache, "k", nil, true,
+		time.Nanosecond); admin.KindOf(err) != admin.KindFull {
 		t.Errorf("a put without room: %v", err)
 	}
 }
@@ -110,7 +112,8 @@ func TestClientWatch(t *testing.T) {
 			last = e
 		}
 	}
-	if last.Op != admin.OpCut || !strings.Contains(last.Detail, "too slow") || admin.KindOf(ended) != admin.KindNotReached {
+	if last.Op != admin.OpCut || !strings.Contains(last.Detail, "too slow") ||
+		admin.KindOf(ended) != admin.KindNotReached {
 		t.Errorf("the stream ended with %+v and %v", last, ended)
 	}
 	for _, err := range c.CacheWatch(t.Context(), "none") {

@@ -33,7 +33,8 @@ func (a *api) watcher(from string) (func(context.Context, string, func([]admin.C
 	var at cache.Pos
 	_, _ = fmt.Sscanf(from, positionFormat, &at.Epoch, &at.N)
 	if FormatPosition(at) != from {
-		return nil, admin.Usage(fmt.Sprintf("%.64q is no position", from), "write the position of a listing, such as 3-1234")
+		return nil, admin.Usage(fmt.Sprintf("%.64q is no position", from),
+			"write the position of a listing, such as 3-1234")
 	}
 
 	log, ok := a.Caches.(CacheLog)

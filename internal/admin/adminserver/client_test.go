@@ -52,7 +52,10 @@ func TestClientOrders(t *testing.T) {
 	if env, err := c.Wait(ctx); err != nil || runtime.GOOS == "linux" && env["PID"] != strconv.Itoa(os.Getpid()) {
 		t.Errorf("wait: %v, %v; want the id of this process", env, err)
 	}
-	want := []string{"switchover ", "switchover c", "drain", "drain force", "resume", "promote", "promote force", "maintenance 1m30s", "maintenance 0s", "forget c"}
+	want := []string{
+		"switchover ", "switchover c", "drain", "drain force", "resume", "promote", "promote force",
+		"maintenance 1m30s", "maintenance 0s", "forget c",
+	}
 	if got := node.ordered(); !slices.Equal(got, want) {
 		t.Errorf("the node was told %q, want %q", got, want)
 	}

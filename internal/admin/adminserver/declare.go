@@ -27,12 +27,18 @@ func (a *api) declare(w http.ResponseWriter, r *http.Request) (any, error) {
 	node, ok := a.Node.(Declarer)
 	pid, err := callerPID(r)
 	switch {
-	case !slices.Contains([]string{admin.DeclaredStarting, admin.DeclaredStarted, admin.DeclaredFailed, admin.DeclaredStopping}, d.State):
+	case !slices.Contains([]string{
+		admin.DeclaredStarting, admin.DeclaredStarted, admin.DeclaredFailed, admin.DeclaredStopping,
+	}, d.State):
 		return nil, admin.Usage(fmt.Sprintf("state is %.64q", d.State), "write starting, started, failed or stopping")
 	case len(d.Reason) > maxReason:
-		return nil, admin.Usage(fmt.Sprintf("reason has %d bytes", len(d.Reason)), fmt.Sprintf("send at most %d", maxReason))
+		return nil, admin.Usage(fmt.Sprintf("reason has %d bytes", len(d.Reason)),
+			fmt.Sprintf("send at most %d", maxReason))
 	case !ok || err != nil:
-		return nil, &admin.Error{Kind: admin.KindRefused, Detail: "only the command started by this instance may declare its state"}
+		return nil, &admin.Error{
+			Kind:   admin.KindRefused,
+			Detail: "only the command started by this instance may declare its state",
+		}
 	}
 
 	return node.Declare(pid, d)

@@ -9,7 +9,7 @@
 //
 // Over TCP ([TCP]) everybody may read the public paths: status, history, members, metrics, the probes and the OpenAPI
 // file. All other requests need a bearer token, also on loopback. Without the token, and for other users of the socket,
-// the public paths have codes, counts and names, but no free text; see [admin.Status].Redacted. A request without the token
-// is rejected if it uses a host name that is not this instance's, unless it is a probe. Requests from pages of other
-// web sites are always rejected. SECURITY.md has the details.
+// the public paths have codes, counts and names, but no free text; see [admin.Status].Redacted. A request without the
+// token is rejected if it uses a host name that is not this instance's, unless it is a probe. Requests from pages of
+// other web sites are always rejected. SECURITY.md has the details.
 package adminserver

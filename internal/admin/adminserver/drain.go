@@ -18,7 +18,8 @@ type deadlineDrainer interface {
 func (a *api) drain(w http.ResponseWriter, r *http.Request) (any, error) {
 	// Unknown query parameters are not rejected, because this route has always ignored them.
 	given := r.URL.Query().Get("serviceWaitMs")
-	waitMs, err := strconv.ParseInt(cmp.Or(given, strconv.FormatInt(admin.LongestServiceWait.Milliseconds(), 10)), 10, 64)
+	waitMs, err := strconv.ParseInt(cmp.Or(given, strconv.FormatInt(admin.LongestServiceWait.Milliseconds(), 10)), 10,
+		64)
 	if err != nil || waitMs < 0 {
 		return nil, admin.Usage("serviceWaitMs is not a number of milliseconds", "leave it out, or pass 0 for no wait")
 	}

@@ -39,12 +39,37 @@ var _ Node = (*fakeNode)(nil)
 func newFakeNode() *fakeNode {
 	since := admin.Time{Time: time.Date(2026, 11, 21, 10, 12, 19, 123_000_000, time.UTC)}
 	return &fakeNode{
-		feed: admin.NewFeed(admin.Event{Time: since, Instance: "a", Role: admin.RoleMaster, State: admin.StateMaster, Epoch: 3, Master: "a"}, 16),
+		feed: admin.NewFeed(admin.Event{
+			Time:     since,
+			Instance: "a",
+			Role:     admin.RoleMaster,
+			State:    admin.StateMaster,
+			Epoch:    3,
+			Master:   "a",
+		}, 16),
 		status: admin.Status{
-			Cluster:  "default",
-			Instance: admin.Instance{Name: "a", ID: "2f", Role: admin.RoleMaster, State: admin.StateMaster, Epoch: 3, Since: since},
-			Master:   &admin.Master{Name: "a", ID: "2f", Epoch: 3, LastContactMs: 12},
-			Peers:    []admin.Peer{{Name: "b", ID: "9c", Role: admin.RoleSlave, Position: 1, Epoch: 3, LastContactMs: 301, Address: "127.0.0.1:41811", CacheSeq: 1234}},
+			Cluster: "default",
+			Instance: admin.Instance{
+				Name:  "a",
+				ID:    "2f",
+				Role:  admin.RoleMaster,
+				State: admin.StateMaster,
+				Epoch: 3,
+				Since: since,
+			},
+			Master: &admin.Master{Name: "a", ID: "2f", Epoch: 3, LastContactMs: 12},
+			Peers: []admin.Peer{
+				{
+					Name:          "b",
+					ID:            "9c",
+					Role:          admin.RoleSlave,
+					Position:      1,
+					Epoch:         3,
+					LastContactMs: 301,
+					Address:       "127.0.0.1:41811",
+					CacheSeq:      1234,
+				},
+			},
 			Cache:    &admin.Cache{Name: "FAILOVER_CACHE", Entries: 10, InFlight: 2, Seq: 1234, InSync: []string{"b"}},
 			Settings: admin.Settings{Design: "3.0.6", DelayMs: 1000, Retries: 5},
 		},
@@ -107,7 +132,12 @@ func (n *fakeNode) Wait(_ context.Context, pid int) (map[string]string, error) {
 }
 
 func (n *fakeNode) History(context.Context) admin.History {
-	return admin.History{Terms: []admin.Term{{Left: admin.Left{InFlight: 1, Messages: []string{"order-17"}}}}, Changes: []admin.Change{}, Instance: "a", Unheard: []string{}}
+	return admin.History{
+		Terms:    []admin.Term{{Left: admin.Left{InFlight: 1, Messages: []string{"order-17"}}}},
+		Changes:  []admin.Change{},
+		Instance: "a",
+		Unheard:  []string{},
+	}
 }
 
 func (*fakeNode) Profile(context.Context) (admin.Profile, error) {

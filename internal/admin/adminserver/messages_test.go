@@ -69,7 +69,12 @@ func TestListsLongerThanAPage(t *testing.T) {
 	const all = 2*admin.MaxMessages + 1
 	c := clientOf(t, newAPI(Config{Node: newFakeNode(), Messages: fakeMessages(all)}, nil))
 
-	for limit, want := range map[int]int{0: defaultPage, 1: 1, admin.MaxMessages + 1: admin.MaxMessages + 1, math.MaxInt: all} {
+	for limit, want := range map[int]int{
+		0:                     defaultPage,
+		1:                     1,
+		admin.MaxMessages + 1: admin.MaxMessages + 1,
+		math.MaxInt:           all,
+	} {
 		p, err := c.Messages(t.Context(), admin.MessageQuery{Limit: limit})
 		if err != nil || len(p.Messages) != want || p.Matches != all {
 			t.Fatalf("limit %d: %d of %d, %v", limit, len(p.Messages), p.Matches, err)

@@ -127,7 +127,8 @@ func (a *api) messageRef(b admin.MessageBody) (admin.MessageRef, error) {
 			a.target().Sprintf("%s lists the ids", shell.Interlok("messages ls")))
 	}
 	if b.TimeoutMs < 0 {
-		return admin.MessageRef{}, admin.Usage("timeoutMs is negative", fmt.Sprintf("leave it out for %v", messageChangeTimeout))
+		return admin.MessageRef{}, admin.Usage("timeoutMs is negative",
+			fmt.Sprintf("leave it out for %v", messageChangeTimeout))
 	}
 
 	return admin.MessageRef{

@@ -219,38 +219,60 @@ var operations = []operation{
 		summary: "Import exported entries, one on each line. The import stops at the first error, and the answer's " +
 			"field `taken` counts the lines that were written",
 		params: []string{"cache", "timeoutMs"}, body: anyBytes{},
-		answers: map[int]any{200: admin.Imported{}}, tries: []try{{"/v1/cache", `{"cache":"FAILOVER_CACHE","key":"k","value":"v","inFlight":true}`, 200}, {"/v1/cache?cache=other", "{", 400}}},
+		answers: map[int]any{200: admin.Imported{}}, tries: []try{
+			{"/v1/cache", `{"cache":"FAILOVER_CACHE","key":"k","value":"v","inFlight":true}`, 200},
+			{"/v1/cache?cache=other", "{", 400},
+		}},
 	{path: "/v1/cache/{cache}", methods: reads, summary: "List the entries by key, one page at a time",
 		params: []string{
 			"after", "afterEncoding", "order", "limit", "state", "workflow", "olderMs", "lastMs", "prefix",
 			"orphans", "watch",
 			"from", "export",
 		},
-		answers: map[int]any{200: admin.CachePage{}}, tries: []try{{"/v1/cache/FAILOVER_CACHE", "", 200}, {"/v1/cache/FAILOVER_CACHE?limit=1&state=in-flight&workflow=w&after=a", "", 200},
-			{"/v1/cache/FAILOVER_CACHE?orphans=true", "", 200}, {"/v1/cache/FAILOVER_CACHE?order=any", "", 200}, {"/v1/cache/FAILOVER_CACHE?order=x", "", 400}, {"/v1/cache/FAILOVER_CACHE?limit=0", "", 400}, {"/v1/cache/none", "", 404}}},
+		answers: map[int]any{200: admin.CachePage{}}, tries: []try{{"/v1/cache/FAILOVER_CACHE", "", 200},
+			{"/v1/cache/FAILOVER_CACHE?limit=1&state=in-flight&workflow=w&after=a", "", 200},
+			{"/v1/cache/FAILOVER_CACHE?orphans=true", "", 200}, {"/v1/cache/FAILOVER_CACHE?order=any", "", 200},
+			{"/v1/cache/FAILOVER_CACHE?order=x", "", 400}, {"/v1/cache/FAILOVER_CACHE?limit=0", "", 400},
+			{"/v1/cache/none", "", 404}}},
 	{path: digestPath, methods: reads,
 		summary: "Compare all instances' copies of the cache. Pass `copies=1`, because otherwise this path returns " +
 			"the entry with the key `digest` if there is one",
 		params:  []string{"copies"},
-		answers: map[int]any{200: cache.Comparison{}}, tries: []try{{"/v1/cache/FAILOVER_CACHE/digest", "", 200}, {"/v1/cache/FAILOVER_CACHE/digest?copies=1", "", 200}, {"/v1/cache/FAILOVER_CACHE/digest?orphan=1", "", 404}, {"/v1/cache/none/digest", "", 404}}},
+		answers: map[int]any{200: cache.Comparison{}}, tries: []try{
+			{"/v1/cache/FAILOVER_CACHE/digest", "", 200}, {"/v1/cache/FAILOVER_CACHE/digest?copies=1", "", 200},
+			{"/v1/cache/FAILOVER_CACHE/digest?orphan=1", "", 404}, {"/v1/cache/none/digest", "", 404},
+		}},
 	{path: "/v1/cache/{cache}/{key}", methods: reads,
 		summary: "Return one entry. To get only its value, send `Accept: application/octet-stream`",
 		params:  []string{"orphan"},
-		answers: map[int]any{200: admin.CacheItem{}}, tries: []try{{"/v1/cache/FAILOVER_CACHE/KEY", "", 200}, {"/v1/cache/FAILOVER_CACHE/nobody", "", 404}}},
-	{path: "/v1/cache/{cache}/{key}", methods: "PUT", summary: "Write an entry; the body is the value", params: []string{"inFlight", "timeoutMs"}, body: anyBytes{},
-		answers: map[int]any{200: admin.Written{}}, tries: []try{{"/v1/cache/FAILOVER_CACHE/new?inFlight=true&timeoutMs=100", "value", 200}, {"/v1/cache/FAILOVER_CACHE/new?timeoutMs=0", "value", 400}}},
-	{path: "/v1/cache/{cache}/{key}", methods: "DELETE", summary: "Remove an entry, or the orphans of a key", params: []string{"orphan", "timeoutMs"},
-		answers: map[int]any{200: admin.Written{}}, tries: []try{{"/v1/cache/FAILOVER_CACHE/KEY", "", 200}, {"/v1/cache/FAILOVER_CACHE/nobody", "", 404}}},
+		answers: map[int]any{200: admin.CacheItem{}}, tries: []try{
+			{"/v1/cache/FAILOVER_CACHE/KEY", "", 200}, {"/v1/cache/FAILOVER_CACHE/nobody", "", 404},
+		}},
+	{path: "/v1/cache/{cache}/{key}", methods: "PUT", summary: "Write an entry; the body is the value",
+		params: []string{"inFlight", "timeoutMs"}, body: anyBytes{},
+		answers: map[int]any{200: admin.Written{}}, tries: []try{
+			{"/v1/cache/FAILOVER_CACHE/new?inFlight=true&timeoutMs=100", "value", 200},
+			{"/v1/cache/FAILOVER_CACHE/new?timeoutMs=0", "value", 400},
+		}},
+	{path: "/v1/cache/{cache}/{key}", methods: "DELETE", summary: "Remove an entry, or the orphans of a key",
+		params:  []string{"orphan", "timeoutMs"},
+		answers: map[int]any{200: admin.Written{}}, tries: []try{
+			{"/v1/cache/FAILOVER_CACHE/KEY", "", 200}, {"/v1/cache/FAILOVER_CACHE/nobody", "", 404},
+		}},
 	{path: "/v1/in-flight", methods: reads,
 		summary: "List the messages in flight, with their open steps and what they may have published",
 		params: []string{"cache", "after", "afterEncoding", "order", "limit", "workflow", "olderMs", "lastMs",
 			"prefix"},
-		answers: map[int]any{200: admin.CachePage{}}, tries: []try{{"/v1/in-flight", "", 200}, {"/v1/in-flight?state=done", "", 400}}},
+		answers: map[int]any{200: admin.CachePage{}}, tries: []try{
+			{"/v1/in-flight", "", 200}, {"/v1/in-flight?state=done", "", 400},
+		}},
 	{path: "/v1/steps", methods: "POST",
 		summary: "Report one step of a message, or an array of steps. After a 429, wait as long as Retry-After " +
 			"says",
 		params: []string{"timeoutMs"}, body: []admin.Step{},
-		answers: map[int]any{200: admin.StepsAnswer{}}, tries: []try{{"/v1/steps", oneStep, 200}, {"/v1/steps", "[" + oneStep + "]", 200}, {"/v1/steps", "{}", 400}}},
+		answers: map[int]any{200: admin.StepsAnswer{}}, tries: []try{
+			{"/v1/steps", oneStep, 200}, {"/v1/steps", "[" + oneStep + "]", 200}, {"/v1/steps", "{}", 400},
+		}},
 	{
 		path: admin.FlowStart, methods: "POST", summary: "Start a run unless it exists, and wait for the commit",
 		params: []string{"timeoutMs"}, body: flowapi.Run{}, answers: map[int]any{200: flowapi.Run{}},
@@ -305,8 +327,9 @@ var operations = []operation{
 		tries: []try{{admin.FlowWork, `{"workflows":[{"name":"w"}]}`, 200}},
 	},
 	{
-		path: admin.FlowReport, methods: "POST", summary: "Record a program's progress in a run, and wait for the commit",
-		body: flowapi.Report{}, answers: map[int]any{200: flowapi.Answer{}},
+		path: admin.FlowReport, methods: "POST",
+		summary: "Record a program's progress in a run, and wait for the commit",
+		body:    flowapi.Report{}, answers: map[int]any{200: flowapi.Answer{}},
 		tries: []try{{admin.FlowReport, `{"attempt":"a","op":"begin","step":"s#1"}`, 200}},
 	},
 	{
@@ -316,7 +339,9 @@ var operations = []operation{
 			"messageState", "phase", "workflow", "orderKey", "search", "deep", "olderMs", "newerMs", "messageLimit",
 		},
 		answers: map[int]any{200: admin.MessagePage{}},
-		tries:   []try{{admin.MessagesPath + "?state=given-up&limit=1", "", 200}, {admin.MessagesPath + "?state=x", "", 400}},
+		tries: []try{
+			{admin.MessagesPath + "?state=given-up&limit=1", "", 200}, {admin.MessagesPath + "?state=x", "", 400},
+		},
 	},
 	{
 		path: admin.MessagesAll, methods: reads,
@@ -344,7 +369,9 @@ var operations = []operation{
 		path: admin.MessagesCancel, methods: "POST",
 		summary: "Cancel a run or a message",
 		body:    admin.MessageBody{}, answers: map[int]any{200: admin.Message{}},
-		tries: []try{{admin.MessagesCancel, `{"id":"1"}`, 200}, {admin.MessagesCancel, `{"id":"1","timeoutMs":-1}`, 400}},
+		tries: []try{
+			{admin.MessagesCancel, `{"id":"1"}`, 200}, {admin.MessagesCancel, `{"id":"1","timeoutMs":-1}`, 400},
+		},
 	},
 	{
 		path: "/trace.js", methods: reads, summary: "The dashboard's chart of one run",
@@ -361,8 +388,12 @@ var operations = []operation{
 		answers: map[int]any{200: metricsText{}}, kind: dashboardTypes["/messages.js"],
 		tries: []try{{"/messages.js", "", 200}},
 	},
-	{path: "/v1/switchover", methods: "POST", summary: "Hand mastership over, and wait for the new master", body: admin.SwitchoverBody{},
-		answers: map[int]any{200: admin.SwitchoverAnswer{}}, tries: []try{{"/v1/switchover", `{"to":"b","timeoutMs":5000}`, 200}, {"/v1/switchover", "", 200}, {"/v1/switchover", "[]", 400}}},
+	{path: "/v1/switchover", methods: "POST", summary: "Hand mastership over, and wait for the new master",
+		body:    admin.SwitchoverBody{},
+		answers: map[int]any{200: admin.SwitchoverAnswer{}}, tries: []try{
+			{"/v1/switchover", `{"to":"b","timeoutMs":5000}`, 200}, {"/v1/switchover", "", 200},
+			{"/v1/switchover", "[]", 400},
+		}},
 	{path: admin.CancelHandoverPath, methods: "POST", summary: "Call off a handover that still waits",
 		answers: map[int]any{200: admin.Status{}}, tries: []try{{admin.CancelHandoverPath, "", 200}}},
 	{path: "/v1/drain", methods: "POST", summary: "Take this instance out of service until it is resumed",
@@ -381,19 +412,26 @@ var operations = []operation{
 		summary: "Begin or end maintenance, which suspends takeovers in the whole cluster. The field `for` " +
 			"sets its duration, by default " + admin.DefaultMaintenance,
 		body:    admin.MaintenanceBody{},
-		answers: map[int]any{200: admin.Status{}}, tries: []try{{"/v1/maintenance", `{"on":true,"for":"30m"}`, 200}, {"/v1/maintenance", `{"on":true}`, 200}, {"/v1/maintenance", `{}`, 400}}},
+		answers: map[int]any{200: admin.Status{}}, tries: []try{
+			{"/v1/maintenance", `{"on":true,"for":"30m"}`, 200}, {"/v1/maintenance", `{"on":true}`, 200},
+			{"/v1/maintenance", `{}`, 400},
+		}},
 	{path: "/v1/acknowledge", methods: "POST",
 		summary: "Clear all problems and advice that report a past event, such as `entries-lost`. On the master, " +
 			"this also clears the advice `in-doubt` for every message",
 		answers: map[int]any{200: admin.Status{}}, tries: []try{{"/v1/acknowledge", "", 200}}},
-	{path: admin.AcknowledgeMessagesPath, methods: "POST", summary: "Clear the warnings about the messages listed in `ids`",
-		body: admin.AcknowledgeBody{}, answers: map[int]any{200: admin.Status{}},
-		tries: []try{{admin.AcknowledgeMessagesPath, `{"ids":["1"]}`, 200}, {admin.AcknowledgeMessagesPath, `{"ids":[""]}`, 400},
+	{path: admin.AcknowledgeMessagesPath, methods: "POST",
+		summary: "Clear the warnings about the messages listed in `ids`",
+		body:    admin.AcknowledgeBody{}, answers: map[int]any{200: admin.Status{}},
+		tries: []try{{admin.AcknowledgeMessagesPath, `{"ids":["1"]}`, 200},
+			{admin.AcknowledgeMessagesPath, `{"ids":[""]}`, 400},
 			{admin.AcknowledgeMessagesPath, "", 400}}},
 	{path: "/v1/forget", methods: "POST",
 		summary: "Stop waiting for the votes and the cache of an instance that will not return",
 		body:    admin.ForgetBody{},
-		answers: map[int]any{200: admin.Status{}}, tries: []try{{"/v1/forget", `{"name":"c"}`, 200}, {"/v1/forget", "", 400}}},
+		answers: map[int]any{200: admin.Status{}}, tries: []try{
+			{"/v1/forget", `{"name":"c"}`, 200}, {"/v1/forget", "", 400},
+		}},
 	{path: "/v1/export", methods: reads, summary: "Stream a consistent snapshot of all caches",
 		kind: ndjson, answers: map[int]any{200: admin.CacheLine{}}, tries: []try{{"/v1/export", "", 404}}},
 	{path: "/v1/backup", methods: reads, summary: "Return a backup. This instance's copy of the cache must be in sync",
@@ -448,8 +486,22 @@ var operations = []operation{
 		answers: map[int]any{200: probeAnswer{}, 503: probeAnswer{}}, tries: []try{{"/slave", "", 503}}},
 	{path: "/", methods: reads, summary: "Return the dashboard", answers: map[int]any{200: metricsText{}},
 		kind: dashboardTypes["/"], tries: []try{{"/", "", 200}}},
-	{path: "/dashboard.css", methods: reads, summary: "How it looks", answers: map[int]any{200: metricsText{}}, kind: dashboardTypes["/dashboard.css"], tries: []try{{"/dashboard.css", "", 200}}},
-	{path: "/dashboard.js", methods: reads, summary: "What it does", answers: map[int]any{200: metricsText{}}, kind: dashboardTypes["/dashboard.js"], tries: []try{{"/dashboard.js", "", 200}}},
+	{
+		path:    "/dashboard.css",
+		methods: reads,
+		summary: "How it looks",
+		answers: map[int]any{200: metricsText{}},
+		kind:    dashboardTypes["/dashboard.css"],
+		tries:   []try{{"/dashboard.css", "", 200}},
+	},
+	{
+		path:    "/dashboard.js",
+		methods: reads,
+		summary: "What it does",
+		answers: map[int]any{200: metricsText{}},
+		kind:    dashboardTypes["/dashboard.js"],
+		tries:   []try{{"/dashboard.js", "", 200}},
+	},
 	{path: "/replica", methods: probes,
 		summary: "Answer as /slave does",
 		answers: map[int]any{200: probeAnswer{}, 503: probeAnswer{}}, tries: []try{{"/replica", "", 503}}},
@@ -457,11 +509,15 @@ var operations = []operation{
 
 // enums are the words that a field may hold, where the list is closed.
 var enums = map[string][]string{
-	"Instance.role": {admin.RoleMaster, admin.RoleSlave}, "Peer.role": {admin.RoleMaster, admin.RoleSlave}, "Event.role": {admin.RoleMaster, admin.RoleSlave}, "CacheStats.role": {admin.RoleMaster, admin.RoleSlave},
-	"Instance.state":  {admin.StateListening, admin.StateSlave, admin.StateClaiming, admin.StateMaster, admin.StateDraining, admin.StateDrained, admin.StateMaintenance, admin.StateFault},
-	"Service.state":   {admin.ServiceWorks, admin.ServiceDown, admin.ServiceUnknown},
-	"CacheEntry.todo": {admin.TodoWait, admin.TodoRepeat, admin.TodoCheck, admin.TodoFinish, admin.TodoLook, admin.TodoRetry},
-	"Step.kind":       {admin.StepWorkflow, admin.StepChannel, admin.StepConsumer, admin.StepService, admin.StepProducer}, "Step.phase": {admin.StepStarted, admin.StepCompleted, admin.StepFailed},
+	"Instance.role": {admin.RoleMaster, admin.RoleSlave}, "Peer.role": {admin.RoleMaster, admin.RoleSlave},
+	"Event.role": {admin.RoleMaster, admin.RoleSlave}, "CacheStats.role": {admin.RoleMaster, admin.RoleSlave},
+	"Instance.state": {admin.StateListening, admin.StateSlave, admin.StateClaiming, admin.StateMaster,
+		admin.StateDraining, admin.StateDrained, admin.StateMaintenance, admin.StateFault},
+	"Service.state": {admin.ServiceWorks, admin.ServiceDown, admin.ServiceUnknown},
+	"CacheEntry.todo": {admin.TodoWait, admin.TodoRepeat, admin.TodoCheck, admin.TodoFinish, admin.TodoLook,
+		admin.TodoRetry},
+	"Step.kind": {admin.StepWorkflow, admin.StepChannel, admin.StepConsumer, admin.StepService,
+		admin.StepProducer}, "Step.phase": {admin.StepStarted, admin.StepCompleted, admin.StepFailed},
 }
 
 // schemas collects the types that are met.
@@ -556,7 +612,10 @@ func (all schemas) fields(t reflect.Type, name string, properties object, requir
 // document makes the OpenAPI document.
 func document() object {
 	all, paths := schemas{}, object{}
-	problem := object{"description": "What went wrong, RFC 9457", "content": object{problems: object{"schema": all.of(reflect.TypeFor[admin.Problem]())}}}
+	problem := object{
+		"description": "What went wrong, RFC 9457",
+		"content":     object{problems: object{"schema": all.of(reflect.TypeFor[admin.Problem]())}},
+	}
 	for _, op := range operations {
 		item, _ := paths[op.path].(object)
 		if item == nil {
@@ -570,7 +629,12 @@ func document() object {
 				break
 			}
 			name, tail, _ := strings.Cut(after, "}")
-			params, rest = append(params, object{"name": name, "in": "path", "required": true, "schema": object{"type": "string"}}), tail
+			params, rest = append(params, object{
+				"name":     name,
+				"in":       "path",
+				"required": true,
+				"schema":   object{"type": "string"},
+			}), tail
 		}
 		for _, name := range op.params {
 			p := object{"name": name, "in": "query"}
@@ -591,7 +655,9 @@ func document() object {
 					answer["content"].(object)[ndjson] = object{"schema": all.of(reflect.TypeFor[admin.CacheChange]())}
 				}
 				if op.path == "/v1/cache/{cache}/{key}" && op.methods == reads {
-					answer["content"].(object)["application/octet-stream"] = object{"schema": object{"type": "string", "format": "binary"}}
+					answer["content"].(object)["application/octet-stream"] = object{
+						"schema": object{"type": "string", "format": "binary"},
+					}
 				}
 				if method == http.MethodHead {
 					delete(answer, "content")
@@ -613,7 +679,9 @@ func document() object {
 				}
 				o["requestBody"] = object{"content": object{kind: object{"schema": all.of(reflect.TypeOf(op.body))}}}
 				if op.path == "/v1/steps" {
-					one := object{"oneOf": []object{all.of(reflect.TypeFor[admin.Step]()), all.of(reflect.TypeOf(op.body))}}
+					one := object{
+						"oneOf": []object{all.of(reflect.TypeFor[admin.Step]()), all.of(reflect.TypeOf(op.body))},
+					}
 					o["requestBody"] = object{"required": true, "content": object{kind: object{"schema": one}}}
 				}
 			}
@@ -628,14 +696,21 @@ func document() object {
 	}
 	return object{
 		"openapi": "3.0.3",
-		"info": object{"title": "interlok-ha", "version": "1", "license": object{"name": "Apache-2.0", "url": "https://www.apache.org/licenses/LICENSE-2.0"},
-			"description": "One instance of interlok-ha: who is master, orders, and the cache. Fields may be added to answers.\n\n" +
+		"info": object{"title": "interlok-ha", "version": "1", "license": object{
+			"name": "Apache-2.0",
+			"url":  "https://www.apache.org/licenses/LICENSE-2.0",
+		},
+			"description": "One instance of interlok-ha: who is master, orders, and the cache. Fields may be added " +
+				"to answers.\n\n" +
 				"On the Unix socket the kernel says who asks, and no token is needed. Over TCP, also on loopback, " +
 				"each route that is not open needs the token of failover.admin.token.file. Without that token, " +
 				"and for other users of the socket, the open routes answer with codes, counts and names."},
-		"servers":    []object{{"url": "/"}},
-		"paths":      paths,
-		"components": object{"schemas": all, "securitySchemes": object{"token": object{"type": "http", "scheme": "bearer"}}},
+		"servers": []object{{"url": "/"}},
+		"paths":   paths,
+		"components": object{
+			"schemas":         all,
+			"securitySchemes": object{"token": object{"type": "http", "scheme": "bearer"}},
+		},
 	}
 }
 
@@ -671,7 +746,10 @@ func TestOpenAPIGolden(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(have, b) {
-		t.Error("openapi.json is not what the types say: run UPDATE_GOLDEN=1 go test ./internal/admin -run OpenAPI, and read the difference")
+		t.Error(
+			"openapi.json is not what the types say: run UPDATE_GOLDEN=1 go test ./internal/admin -run OpenAPI, " +
+				"and read the difference",
+		)
 	}
 }
 
@@ -726,7 +804,8 @@ func TestOpenAPIAnswers(t *testing.T) {
 		for _, method := range everyMethod {
 			for _, try := range op.tries {
 				own := slices.Contains(strings.Fields(op.methods), method)
-				if !own && (slices.Contains(methods[op.path], method) || op.path == digestPath && slices.Contains(methods["/v1/cache/{cache}/{key}"], method)) {
+				if !own && (slices.Contains(methods[op.path], method) ||
+					op.path == digestPath && slices.Contains(methods["/v1/cache/{cache}/{key}"], method)) {
 					continue // another operation of the path
 				}
 				ctx, cancel := context.WithCancel(t.Context())
@@ -761,7 +840,8 @@ func TestOpenAPIAnswers(t *testing.T) {
 				kind := w.Header().Get("Content-Type")
 				content, ok := answer["content"].(object)[kind].(object)
 				if !ok {
-					t.Errorf("%s: %d answers with %s, which is not described: %v", name, w.Code, kind, answer["content"])
+					t.Errorf("%s: %d answers with %s, which is not described: %v", name, w.Code, kind,
+						answer["content"])
 					continue
 				}
 				if strings.HasPrefix(kind, "text/") {
@@ -814,7 +894,15 @@ func fullCaches(t *testing.T) *fakeCaches {
 	c.stats.Copy = &admin.CacheCopy{Of: "b"}
 	c.stats.Slaves = []admin.CacheSlave{{Name: "b"}}
 	c.stats.Counters = map[string]uint64{"puts": 1}
-	c.put("KEY", message(t, mirror.Message{ID: "KEY", Workflow: "w", State: mirror.InFlight, Attempts: 1, Payload: []byte("p"), Started: 1, Updated: 2}), true)
+	c.put("KEY", message(t, mirror.Message{
+		ID:       "KEY",
+		Workflow: "w",
+		State:    mirror.InFlight,
+		Attempts: 1,
+		Payload:  []byte("p"),
+		Started:  1,
+		Updated:  2,
+	}), true)
 	c.put("\xff", "bytes", false)
 	c.orphans = []fakeOrphan{{key: "KEY", value: "old", epoch: 2}}
 	return c

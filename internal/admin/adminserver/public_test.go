@@ -122,7 +122,10 @@ func TestAnotherUserOfTheSocketIsAStranger(t *testing.T) {
 
 func TestPublicStatusKeepsTheCodesAndTheProgramsName(t *testing.T) {
 	s := publicStatus(admin.Status{
-		Instance: admin.Instance{Barred: "/srv is full", Unready: admin.ListOf([]admin.Finding{{Code: "disk", Text: "/srv is full"}})},
+		Instance: admin.Instance{
+			Barred:  "/srv is full",
+			Unready: admin.ListOf([]admin.Finding{{Code: "disk", Text: "/srv is full"}}),
+		},
 		Workload: &admin.Workload{Command: []string{"/opt/bin/shop", "--password=hunter2"}},
 		Problems: []admin.Finding{{Code: admin.ProblemInFlight, Text: "o-17 is stuck"}},
 		Alarms:   []string{"o-17 is stuck"},

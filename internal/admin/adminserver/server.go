@@ -181,8 +181,9 @@ func (s *Server) Run(ctx context.Context) error {
 func (s *Server) server(ctx context.Context, handlers *sync.RWMutex, h http.Handler) *http.Server {
 	return &http.Server{
 		Handler: guard(handlers, h), BaseContext: func(net.Listener) context.Context { return ctx },
-		ReadHeaderTimeout: headerTimeout, ReadTimeout: s.read, IdleTimeout: admin.IdleTimeout, MaxHeaderBytes: maxHeaders,
-		ErrorLog: log.New(lineWriter{s.cfg.Log}, "", 0),
+		ReadHeaderTimeout: headerTimeout, ReadTimeout: s.read, IdleTimeout: admin.IdleTimeout,
+		MaxHeaderBytes: maxHeaders,
+		ErrorLog:       log.New(lineWriter{s.cfg.Log}, "", 0),
 	}
 }
 

@@ -62,7 +62,9 @@ func TestSocketPlace(t *testing.T) {
 			}
 			t.Cleanup(func() { l.Close() })
 		}, admin.KindRunning, "another process already answers"},
-		{"symlink to nothing", func(t *testing.T, path string) { symlink(t, path+".elsewhere", path) }, admin.KindBadSocket, "is no socket"},
+		{"symlink to nothing", func(t *testing.T, path string) {
+			symlink(t, path+".elsewhere", path)
+		}, admin.KindBadSocket, "is no socket"},
 		{"symlink to a stale socket", func(t *testing.T, path string) {
 			staleSocket(t, path+".elsewhere")
 			symlink(t, path+".elsewhere", path)
@@ -146,7 +148,8 @@ func TestFolderAboveOfAnother(t *testing.T) {
 	me := os.Geteuid()
 	for uid, want := range map[int]bool{0: true, me: true, me + 1: false} {
 		err := checkParent(dir, ownedInfo{info, uid})
-		if (err == nil) != want || err != nil && (admin.KindOf(err) != admin.KindBadSocket || !strings.Contains(err.Error(), fmt.Sprintf("belongs to user %d", uid))) {
+		if (err == nil) != want || err != nil && (admin.KindOf(err) != admin.KindBadSocket ||
+			!strings.Contains(err.Error(), fmt.Sprintf("belongs to user %d", uid))) {
 			t.Errorf("user %d: %v, want it to pass: %v", uid, err, want)
 		}
 	}
@@ -418,7 +421,8 @@ func TestSlowSubscriberIsCut(t *testing.T) {
 		n++
 	}
 	if last.Type != admin.EventCut || n >= sent {
-		t.Errorf("after %d of %d events the stream ended with %q, want it cut short by %q", n, sent, last.Type, admin.EventCut)
+		t.Errorf("after %d of %d events the stream ended with %q, want it cut short by %q", n, sent, last.Type,
+			admin.EventCut)
 	}
 }
 
@@ -472,9 +476,14 @@ func TestOtherUsersAsk(t *testing.T) {
 		t.Errorf("status: %v", err)
 	}
 	for path, ask := range map[string]func() error{
-		"an order":   func() error { _, err := c.Drain(t.Context(), false); return err },
-		"the events": func() error { next, stop := pull(c.Events(t.Context())); defer stop(); _, err := next(); return err },
-		"a wait":     func() error { _, err := c.Wait(t.Context()); return err },
+		"an order": func() error { _, err := c.Drain(t.Context(), false); return err },
+		"the events": func() error {
+			next, stop := pull(c.Events(t.Context()))
+			defer stop()
+			_, err := next()
+			return err
+		},
+		"a wait": func() error { _, err := c.Wait(t.Context()); return err },
 	} {
 		if err := ask(); admin.KindOf(err) != admin.KindForbidden {
 			t.Errorf("%s: got %v, want %s", path, err, admin.KindForbidden)

@@ -183,7 +183,11 @@ func (c *localConn) Close() error {
 func publicOnly(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, open := publicPaths[r.URL.Path]; isStranger(r) && (!open || !isReadOnly(r.Method)) {
-			writeProblem(w, &admin.Error{Kind: admin.KindForbidden, Detail: "the instance belongs to another user", Mend: "ask as that user, or as root"})
+			writeProblem(w, &admin.Error{
+				Kind:   admin.KindForbidden,
+				Detail: "the instance belongs to another user",
+				Mend:   "ask as that user, or as root",
+			})
 			return
 		}
 		next.ServeHTTP(w, r)

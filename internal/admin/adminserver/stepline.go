@@ -131,7 +131,8 @@ func parseLine(line []byte) (st reportLine, err error) {
 	if timed {
 		us, err := strconv.ParseUint(string(took), 10, 63)
 		if err != nil {
-			return st, admin.Usage(fmt.Sprintf("the flag t is followed by %.64q", took), "end the flags with t and a number")
+			return st, admin.Usage(fmt.Sprintf("the flag t is followed by %.64q", took),
+				"end the flags with t and a number")
 		}
 		st.TookUs = new(int64(us))
 	}

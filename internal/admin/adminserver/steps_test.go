@@ -61,8 +61,12 @@ func TestSteps(t *testing.T) {
 		name, body, answer string
 		want               []admin.Step
 	}{
-		{"one", oneStep, `{"taken":1,"late":0}`, []admin.Step{{ID: "m-1", Kind: admin.StepService, Step: "validate", Phase: admin.StepStarted}}},
-		{"white space", " \n" + oneStep + "\n", `{"taken":1,"late":0}`, []admin.Step{{ID: "m-1", Kind: admin.StepService, Step: "validate", Phase: admin.StepStarted}}},
+		{"one", oneStep, `{"taken":1,"late":0}`, []admin.Step{
+			{ID: "m-1", Kind: admin.StepService, Step: "validate", Phase: admin.StepStarted},
+		}},
+		{"white space", " \n" + oneStep + "\n", `{"taken":1,"late":0}`, []admin.Step{
+			{ID: "m-1", Kind: admin.StepService, Step: "validate", Phase: admin.StepStarted},
+		}},
 		{"none", "[]", `{"taken":0,"late":0}`, nil},
 		{"several, every field", `[
 			{"id":"m-\u00e9","kind":"workflow","step":"orders","instance":"2","phase":"started","payload":"AP8=","payloadEncoding":"base64"},
@@ -72,7 +76,15 @@ func TestSteps(t *testing.T) {
 			{"id":"x","kind":"channel","step":"c","phase":"completed","error":"","payload":""}]`,
 			`{"taken":5,"late":1,"fence":{"token":"00-aa","forMs":2300}}`,
 			[]admin.Step{
-				{ID: "m-é", Kind: admin.StepWorkflow, Step: "orders", Instance: "2", Phase: admin.StepStarted, Payload: "AP8=", PayloadEncoding: "base64"},
+				{
+					ID:              "m-é",
+					Kind:            admin.StepWorkflow,
+					Step:            "orders",
+					Instance:        "2",
+					Phase:           admin.StepStarted,
+					Payload:         "AP8=",
+					PayloadEncoding: "base64",
+				},
 				{ID: "m-é", Kind: admin.StepProducer, Step: "publish", Phase: admin.StepStarted, Fence: true},
 				{ID: "m-é", Kind: admin.StepProducer, Step: "publish", Phase: admin.StepFailed, Error: "no\nroom"},
 				{ID: "x", Kind: admin.StepConsumer, Step: "late", Phase: admin.StepCompleted},
@@ -168,10 +180,15 @@ func TestStepsFail(t *testing.T) {
 		code  int
 		retry string
 	}{
-		{admin.KindBusy, 429, "1"}, {admin.KindNotMaster, 409, ""}, {admin.KindFull, 503, "1"}, {admin.KindNoReplica, 503, ""}, {admin.KindRefused, 409, ""}, {admin.KindTimeout, 504, ""},
+		{admin.KindBusy, 429, "1"}, {admin.KindNotMaster, 409, ""}, {admin.KindFull, 503, "1"},
+		{admin.KindNoReplica, 503, ""}, {admin.KindRefused, 409, ""}, {admin.KindTimeout, 504, ""},
 	} {
 		// A fence that took too long was cancelled by us, not by the end of the instance.
-		f := &fakeSteps{fail: map[string]error{"bad": &admin.Error{Kind: tt.kind, Detail: "it is so", Mend: "do this", Err: context.Canceled}}}
+		f := &fakeSteps{
+			fail: map[string]error{
+				"bad": &admin.Error{Kind: tt.kind, Detail: "it is so", Mend: "do this", Err: context.Canceled},
+			},
+		}
 		w := postSteps(f, "/v1/steps", body)
 		var p admin.Problem
 		if err := json.Unmarshal(w.Body.Bytes(), &p); err != nil {
@@ -214,7 +231,10 @@ func TestStepsRoute(t *testing.T) {
 
 // TestClientReport goes through a real socket, there and back.
 func TestClientReport(t *testing.T) {
-	f := &fakeSteps{fence: &admin.StepsFence{Token: "00-aa", ForMs: 7}, fail: map[string]error{"bad": &admin.Error{Kind: admin.KindBusy, Detail: "no room", Mend: "wait"}}}
+	f := &fakeSteps{
+		fence: &admin.StepsFence{Token: "00-aa", ForMs: 7},
+		fail:  map[string]error{"bad": &admin.Error{Kind: admin.KindBusy, Detail: "no room", Mend: "wait"}},
+	}
 	path, _ := serve(t, newFakeNode(), func(s *Server) { s.cfg.Steps = f })
 	c := adminclient.New(path)
 	begun := admin.Step{ID: "m", Kind: admin.StepWorkflow, Step: "w", Phase: admin.StepStarted}
@@ -238,7 +258,12 @@ func TestClientReport(t *testing.T) {
 		t.Errorf("Report = %+v, %#v, want 1 step taken, and KindBusy with the remedy", a, err)
 	}
 	before := len(f.taken)
-	if _, err := c.Report(t.Context(), 0, admin.Step{ID: "\xff", Kind: admin.StepService, Step: "s", Phase: admin.StepStarted}); admin.KindOf(err) != admin.KindUsage || len(f.taken) != before {
+	if _, err := c.Report(t.Context(), 0, admin.Step{
+		ID:    "\xff",
+		Kind:  admin.StepService,
+		Step:  "s",
+		Phase: admin.StepStarted,
+	}); admin.KindOf(err) != admin.KindUsage || len(f.taken) != before {
 		t.Errorf("an id that JSON cannot hold: %v", err)
 	}
 	if _, err := c.Report(t.Context(), 0); err != nil {

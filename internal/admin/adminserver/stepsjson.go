@@ -64,7 +64,9 @@ var (
 		"id", "kind", "step", "instance", "phase", "error", "fence", "alone", "once", "payload", "payloadEncoding",
 		"digest", "parcel", "tookUs", "repeats", "stamp", "commit",
 	}
-	stepKinds  = []string{admin.StepWorkflow, admin.StepChannel, admin.StepConsumer, admin.StepService, admin.StepProducer}
+	stepKinds = []string{
+		admin.StepWorkflow, admin.StepChannel, admin.StepConsumer, admin.StepService, admin.StepProducer,
+	}
 	stepPhases = []string{admin.StepStarted, admin.StepCompleted, admin.StepFailed}
 )
 
@@ -142,7 +144,8 @@ func checkTook(s *admin.Step) error {
 	case s.Phase != admin.StepCompleted && s.Phase != admin.StepFailed:
 		return admin.Usage(`the field "tookUs" can be set only at the end of a step`, "leave it out elsewhere")
 	case *s.TookUs < 0 || *s.TookUs > maxTook.Microseconds():
-		return admin.Usage(fmt.Sprintf("tookUs is %d", *s.TookUs), "send the step's time in microseconds, from 0 to a year")
+		return admin.Usage(fmt.Sprintf("tookUs is %d", *s.TookUs),
+			"send the step's time in microseconds, from 0 to a year")
 	}
 	return nil
 }
@@ -156,7 +159,10 @@ func checkExtras(s *admin.Step) error {
 	case s.Parcel != "" && !beginsProducer:
 		return admin.Usage(`the field "parcel" can be set only at the start of a producer`, "leave it out elsewhere")
 	case beginsProducer && max(len(s.Parcel), len(s.Stamp)) > mirror.MaxName:
-		return &admin.Error{Kind: admin.KindTooLarge, Detail: fmt.Sprintf("parcel has more than %d bytes", mirror.MaxName)}
+		return &admin.Error{
+			Kind:   admin.KindTooLarge,
+			Detail: fmt.Sprintf("parcel has more than %d bytes", mirror.MaxName),
+		}
 	case beginsProducer && !s.Commit && !s.Repeats:
 		return nil // the stamp of a producer is the id of a parcel, so the rules for stamps do not apply
 	case s.Commit && s.Kind != admin.StepWorkflow:

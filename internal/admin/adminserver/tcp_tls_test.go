@@ -187,7 +187,8 @@ func TestDoorErrors(t *testing.T) {
 		}
 		err = s.Run(t.Context())
 		e, ok := errors.AsType[*admin.Error](err)
-		if !ok || e.Kind != admin.KindBadListen || !strings.Contains(e.Detail, tt.says) || !strings.Contains(e.Mend, tt.fix) {
+		if !ok || e.Kind != admin.KindBadListen || !strings.Contains(e.Detail, tt.says) ||
+			!strings.Contains(e.Mend, tt.fix) {
 			t.Errorf("%+v: error = %v, want KindBadListen with %q and the remedy %q", tt.tcp, err, tt.says, tt.fix)
 		}
 		if _, err := os.Lstat(s.cfg.SocketPath); !errors.Is(err, os.ErrNotExist) {

@@ -27,7 +27,9 @@ type Inspector struct {
 }
 
 // instanceCommand sets up cmd as a subcommand that connects to an instance.
-func (in *Inspector) instanceCommand(cmd *cobra.Command, run func(*cobra.Command, *adminclient.Client) error) *cobra.Command {
+func (in *Inspector) instanceCommand(
+	cmd *cobra.Command, run func(*cobra.Command, *adminclient.Client) error,
+) *cobra.Command {
 	in.AddInstanceFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := in.Connect(cmd)
