@@ -10,7 +10,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/promtext"
 )
