@@ -1,5 +1,5 @@
 // Package position implements protocol version 3.3, which this program shares with the Java implementation (PROTOCOL.md
-// §11). Most programs need only package ha, flow or profiler, and do not import this one.
+// §11).
 //
 // The slaves stand in a line: when the master falls silent, the first of them becomes master, and the others move up.
 // Like election.Machine, it is a pure state machine, with the same methods, inputs and outputs. It has no clock,

@@ -1,5 +1,5 @@
 // Package witnesstest tests whether a database is safe to use as a witness, which has a vote in the
-// election of the master. Call [Run] from a test of your own [witness.Store].
+// election of the master. The tests of each driver call [Run], and other tests start their databases here.
 package witnesstest
 
 import (

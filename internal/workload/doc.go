@@ -1,5 +1,4 @@
-// Package workload runs the user's COMMAND, and only while this instance may work. Most programs need only package ha,
-// flow or profiler, and do not import this one.
+// Package workload runs the user's COMMAND, and only while this instance may work.
 //
 // Start with [Start]. The node (this process) does not run COMMAND itself, but starts a keeper: a small
 // helper process of the same binary, whose whole code is keeperMain. Over a socket the node sends the

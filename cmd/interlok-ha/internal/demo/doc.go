@@ -1,5 +1,4 @@
-// Package demo implements `interlok-ha demo`. Most programs need only package ha, flow or profiler, and do not import
-// this one.
+// Package demo implements `interlok-ha demo`.
 //
 // The demo runs a cluster on one machine, and shows what happens to the messages in flight when the master is killed,
 // frozen, cut off or asked to hand over. Each of these experiments is called an act.
