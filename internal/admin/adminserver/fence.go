@@ -18,7 +18,7 @@ func (a *api) confirmFence(ctx context.Context, body admin.ConfirmBody) (any, er
 	case body.Name == "":
 		return nil, admin.Usage("name is missing", `write {"name":"a"}`)
 	case !ok:
-		return nil, &admin.Error{Kind: admin.KindRefused, Detail: "this instance fences nobody"}
+		return nil, &admin.Error{Kind: admin.KindRefused, Detail: "this instance runs no fence command"}
 	}
 	return a.respond(node.ConfirmFence(ctx, body.Name))
 }

@@ -446,12 +446,12 @@ var operations = []operation{
 		tries:   []try{{"/v1/members/rm", `{"name":"c"}`, 200}, {"/v1/members/rm", "", 400}}},
 	{path: "/v1/fence/confirm", methods: "POST", body: admin.ConfirmBody{}, answers: map[int]any{200: admin.Status{}},
 		summary: "Confirm that a former master's machine is off, so that this master starts the service without " +
-			"fencing it",
+			"the fence command",
 		tries: []try{{"/v1/fence/confirm", `{"name":"c"}`, 200}, {"/v1/fence/confirm", "", 400}}},
 	{path: "/v1/wait", methods: reads,
 		summary: "Wait until the service may begin its work as master, and return its new environment variables. " +
 			"This is for a service in warm standby, which already runs on a slave. Only the service itself may call " +
-			"this route, on the Unix socket",
+			"this route",
 		answers: map[int]any{200: map[string]string{}}, tries: []try{{"/v1/wait", "", 409}}},
 	{path: declarePath, methods: "POST",
 		summary: "Report that the service is starting, has started, has failed to start, or is stopping. Only the " +
