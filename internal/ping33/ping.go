@@ -4,7 +4,6 @@ package ping33
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -235,19 +234,4 @@ func (c *Codec) Open(b []byte, p *heartbeat.Packet) error {
 	p.Position = uint16(min(q.Position, math.MaxUint16))
 	p.Name = q.Name()
 	return nil
-}
-
-// SplitName returns the host and the port of a name that was made by [Ping.Name].
-func SplitName(name string) (host string, port uint16, err error) {
-	i := max(0, strings.LastIndexByte(name, ':')) // if the name has no colon, the host is empty, and is refused below
-	port, ok := parsePort(strings.TrimPrefix(name[i:], ":"))
-	host = name[:i]
-	if strings.Contains(host, ":") {
-		host = strings.TrimSuffix(strings.TrimPrefix(host, "["), "]")
-	}
-
-	if !ok || !cleanHost(host) {
-		return "", 0, errors.New("heartbeat: the name is not of the form host:port: " + name)
-	}
-	return host, port, nil
 }

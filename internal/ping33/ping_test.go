@@ -206,8 +206,8 @@ func TestPingCodec(t *testing.T) {
 	if err := c.Open(far, &p); err != nil {
 		t.Error(err)
 	}
-	if host, port, err := SplitName(p.Name); host != "::1" || port != 0 || err != nil {
-		t.Errorf("SplitName = %q, %d, %v; want ::1 and port 0", host, port, err)
+	if p.Name != "[::1]:0" {
+		t.Errorf("the name is %q, want [::1]:0", p.Name)
 	}
 	if err := c.Open(far[:3], &p); !errors.Is(err, heartbeat.ErrShort) ||
 		!reflect.DeepEqual(&p, &heartbeat.Packet{Heard: p.Heard}) {
@@ -220,11 +220,6 @@ func TestPingCodec(t *testing.T) {
 	for _, host := range []string{"", strings.Repeat("x", 41), "a b", "a\x00b"} {
 		if _, err := NewCodec(host, 0); !errors.Is(err, heartbeat.ErrField) {
 			t.Errorf("host %q: %v", host, err)
-		}
-	}
-	for _, name := range []string{"", "host", ":1", "host:", "host:x", "host:65536", "a b:1"} {
-		if _, _, err := SplitName(name); err == nil {
-			t.Errorf("%q is split", name)
 		}
 	}
 }
@@ -279,12 +274,6 @@ func FuzzPing(f *testing.F) {
 		}
 		if err := q.UnmarshalBinary(b); err != nil || p != q {
 			t.Errorf("%+v became %+v, %v", p, q, err)
-		}
-		if p.Host == "" {
-			return
-		}
-		if host, port, err := SplitName(p.Name()); host != p.Host || port != p.Port || err != nil {
-			t.Errorf("the name %q gives %q %d, %v", p.Name(), host, port, err)
 		}
 	})
 }

@@ -47,7 +47,7 @@ func TestImportAndWatch(t *testing.T) {
 		}
 	}
 	for position, want := range map[string]string{listing.Position: admin.OpPut, "99-1": admin.OpCut} {
-		for change, err := range client.CacheWatchFrom(t.Context(), admin.DefaultCache, position) {
+		for change, err := range client.CacheWatch(t.Context(), admin.DefaultCache, position, "") {
 			if err != nil || change.Op != want {
 				t.Errorf("the watch from %q begins with %+v, %v", position, change, err)
 			}

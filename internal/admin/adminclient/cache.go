@@ -174,10 +174,13 @@ func Pages(q admin.CacheQuery, ask func(admin.CacheQuery) (admin.CachePage, erro
 	}
 }
 
-// CacheWatch streams the changes of a cache from now on. When ctx ends, the sequence ends without an error.
-// When the instance stops or the reader is too slow, it ends with an error.
-func (c *Client) CacheWatch(ctx context.Context, cache string) iter.Seq2[admin.CacheChange, error] {
-	return stream[admin.CacheChange](ctx, c, entryPath(cache, "")+"?watch=1", "changes")
+// CacheWatch streams the changes of a cache's keys that begin with prefix. It begins after position, which is the
+// [admin.CachePage].Position of a listing, or at once if that is empty. If the instance no longer has that position,
+// the only change has the operation [admin.OpCut]. When ctx ends, the sequence ends without an error. When the instance
+// stops or the reader is too slow, it ends with an error.
+func (c *Client) CacheWatch(ctx context.Context, name, position, prefix string) iter.Seq2[admin.CacheChange, error] {
+	path := withQuery(entryPath(name, ""), "watch", 1, "from", position, "prefix", prefix)
+	return stream[admin.CacheChange](ctx, c, path, "changes")
 }
 
 // stream yields the JSON objects of a streamed answer.
@@ -201,20 +204,6 @@ func stream[T any](ctx context.Context, c *Client, path, what string) iter.Seq2[
 			yield(*new(T), err)
 		}
 	}
-}
-
-// CacheWatchFrom is like [Client.CacheWatch], but begins after the [admin.CachePage].Position of a listing. If the
-// instance no longer has that position, the only change has the operation [admin.OpCut].
-func (c *Client) CacheWatchFrom(ctx context.Context, name, position string) iter.Seq2[admin.CacheChange, error] {
-	return stream[admin.CacheChange](ctx, c, withQuery(entryPath(name, ""), "watch", 1, "from", position), "changes")
-}
-
-// CacheWatchPrefix is like [Client.CacheWatchFrom] for the keys that begin with prefix.
-func (c *Client) CacheWatchPrefix(
-	ctx context.Context, name, position, prefix string,
-) iter.Seq2[admin.CacheChange, error] {
-	path := withQuery(entryPath(name, ""), "watch", 1, "from", position, "prefix", prefix)
-	return stream[admin.CacheChange](ctx, c, path, "changes")
 }
 
 // CacheTerms is like [Client.CacheStats], but also fills [admin.CacheStats].Terms.

@@ -88,7 +88,7 @@ func TestClientWatch(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	n := 0
-	for e, err := range c.CacheWatch(ctx, admin.DefaultCache) {
+	for e, err := range c.CacheWatch(ctx, admin.DefaultCache, "", "") {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -107,7 +107,7 @@ func TestClientWatch(t *testing.T) {
 	f.change(func() { f.lagged = errors.New("the reader was too slow; changes were lost") })
 	var last admin.CacheChange
 	var ended error
-	for e, err := range c.CacheWatch(t.Context(), admin.DefaultCache) {
+	for e, err := range c.CacheWatch(t.Context(), admin.DefaultCache, "", "") {
 		if ended = err; err == nil {
 			last = e
 		}
@@ -116,7 +116,7 @@ func TestClientWatch(t *testing.T) {
 		admin.KindOf(ended) != admin.KindNotReached {
 		t.Errorf("the stream ended with %+v and %v", last, ended)
 	}
-	for _, err := range c.CacheWatch(t.Context(), "none") {
+	for _, err := range c.CacheWatch(t.Context(), "none", "", "") {
 		if admin.KindOf(err) != admin.KindUnknown {
 			t.Errorf("a cache that is not there: %v", err)
 		}

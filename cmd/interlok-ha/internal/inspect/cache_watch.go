@@ -32,7 +32,7 @@ between the two. cache ls -o json has the position.`,
 			return cli.UsageError("--from is empty", "cache ls -o json has the position")
 		}
 		head := fmt.Sprintf(changeLine, "TIME", "CHANGE", "RECORD", "STATE", "SIZE", "KEY  WORKFLOW  STEP")
-		return screen.Follow(in.Printer, c.CacheWatchPrefix(cmd.Context(), name, from, prefix), head, changeText)
+		return screen.Follow(in.Printer, c.CacheWatch(cmd.Context(), name, from, prefix), head, changeText)
 	})
 
 	cmd.Flags().StringVar(&from, "from", "", "begin after the `POSITION` of a listing, instead of now")
