@@ -56,5 +56,6 @@ func (l *loader) stateHome() string {
 // Any other unwritable home may just not be mounted yet. Then failing to start is safer than starting without
 // the saved state.
 func notOwnHome(home string, known bool, canCreate func(dir string) bool) bool {
-	return (!known || home == "/") && !canCreate(home) && !canCreate(filepath.Join(home, ".local", "state"))
+	isLikeContainer := !known || home == "/"
+	return isLikeContainer && !canCreate(home) && !canCreate(filepath.Join(home, ".local", "state"))
 }

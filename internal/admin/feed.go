@@ -50,7 +50,9 @@ func (f *Feed) SubscribeIn(ctx context.Context, state string) <-chan Event {
 	ch := make(chan Event, f.buffer+1)
 	f.mu.Lock()
 	now := f.last
-	now.Type, now.Peer, now.Detail = EventState, "", ""
+	now.Type = EventState
+	now.Peer = ""
+	now.Detail = ""
 	if state != "" && now.State == StateSlave {
 		now.State = state
 	}

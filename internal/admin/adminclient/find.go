@@ -85,7 +85,8 @@ func FindAll(dir, cluster, name string) ([]Found, error) {
 		}
 		for _, f := range files {
 			n, ok := strings.CutSuffix(f.Name(), socketSuffix)
-			if !ok || f.Type()&fs.ModeSocket == 0 || name != "" && n != name {
+			isSocket := ok && f.Type()&fs.ModeSocket != 0
+			if !isSocket || (name != "" && n != name) {
 				continue
 			}
 			if path := socketPath(dir, c.Name(), n); checkAlive(path) {

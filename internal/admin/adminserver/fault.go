@@ -46,7 +46,8 @@ func (p partialError) Unwrap() error { return p.error }
 func problemOf(err error) admin.Problem {
 	p := admin.Problem{Kind: admin.KindOf(err), Detail: err.Error()}
 	if e, ok := errors.AsType[*admin.Error](err); ok {
-		p.Mend, p.State = e.Mend, e.State
+		p.Mend = e.Mend
+		p.State = e.State
 	}
 	if e, ok := errors.AsType[partialError](err); ok {
 		p.Taken = &e.n
@@ -56,7 +57,8 @@ func problemOf(err error) admin.Problem {
 		p.Kind = admin.KindInternal
 		k = kinds[admin.KindInternal]
 	}
-	p.Status, p.Title = k.status, k.title
+	p.Status = k.status
+	p.Title = k.title
 	p.Type = "urn:interlok-ha:problem:" + string(p.Kind)
 	return p
 }

@@ -81,7 +81,9 @@ func (a *api) events(w http.ResponseWriter, r *http.Request) (any, error) {
 		last = e
 	}
 	if ctx.Err() == nil {
-		last.Time, last.Type, last.Peer = admin.Time{Time: time.Now()}, admin.EventCut, ""
+		last.Time = admin.Time{Time: time.Now()}
+		last.Type = admin.EventCut
+		last.Peer = ""
 		last.Detail = "the reader was too slow or the instance stops; events were lost"
 		_ = out.write(last.Type, last) && out.flush()
 	}

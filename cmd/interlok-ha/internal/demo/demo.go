@@ -145,7 +145,8 @@ func newPlay(cfg Config, tell *teller, dir string) (*play, error) {
 		return nil, err
 	}
 	p := &play{board: b, cfg: cfg, tell: tell, start: boottime.Now(), world: w, cast: map[string]*instance{}}
-	w.begun, w.ended = p.workBegun, p.workEnded
+	w.begun = p.workBegun
+	w.ended = p.workEnded
 	secret, err := config.Keygen(rand.Reader)
 	if err != nil {
 		return nil, err

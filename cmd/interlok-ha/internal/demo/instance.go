@@ -78,16 +78,24 @@ func (i *instance) start(environ []string) error {
 	if err != nil {
 		return errors.Join(err, outR.Close(), outW.Close())
 	}
-	cmd.Stdout, cmd.Stderr = outW, logW
+	cmd.Stdout = outW
+	cmd.Stderr = logW
 	err = cmd.Start()
-	_, _ = outW.Close(), logW.Close()
+	_ = outW.Close()
+	_ = logW.Close()
 	if err != nil {
 		return errors.Join(fmt.Errorf("cannot start instance %s: %w", i.name, err), outR.Close(), logR.Close())
 	}
 	gone := make(chan struct{})
 	i.change(func() {
-		i.cmd, i.stdin, i.orders, i.gone = cmd, stdin, stdin, gone
-		i.up, i.frozen, i.view, i.drops = true, false, admin.Event{}, ""
+		i.cmd = cmd
+		i.stdin = stdin
+		i.orders = stdin
+		i.gone = gone
+		i.up = true
+		i.frozen = false
+		i.view = admin.Event{}
+		i.drops = ""
 		i.reigns = map[string]int{}
 	})
 	life, end := context.WithCancel(context.Background())
@@ -99,7 +107,8 @@ func (i *instance) start(environ []string) error {
 		close(gone)
 		i.change(func() {
 			if i.cmd == cmd && i.up {
-				i.up, i.view = false, admin.Event{}
+				i.up = false
+				i.view = admin.Event{}
 				i.onEnd(i)
 			}
 		})
@@ -112,7 +121,8 @@ func (i *instance) readLog(r io.ReadCloser) {
 	for in := bufio.NewScanner(r); in.Scan(); {
 		i.onLog(i, in.Text())
 		i.change(func() {
-			if i.log = append(i.log, in.Text()); len(i.log) > keptLines {
+			i.log = append(i.log, in.Text())
+			if len(i.log) > keptLines {
 				i.log = slices.Delete(i.log, 0, 1)
 			}
 		})
@@ -181,12 +191,16 @@ func (i *instance) signal(send func(*os.Process) error) error {
 // kill kills the process and waits until it has exited.
 func (i *instance) kill() {
 	i.mu.Lock()
-	cmd, gone := i.cmd, i.gone
+	cmd := i.cmd
+	gone := i.gone
 	i.mu.Unlock()
 	if cmd == nil {
 		return
 	}
-	i.change(func() { i.up, i.view = false, admin.Event{} })
+	i.change(func() {
+		i.up = false
+		i.view = admin.Event{}
+	})
 	select {
 	case <-gone: // already exited; its process id may have been reused
 	default:
