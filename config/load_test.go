@@ -13,7 +13,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/setting"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
-	"github.com/interlok-ha/interlok-ha/internal/userdir"
 	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
@@ -314,7 +313,7 @@ func TestDefaultsThatDepend(t *testing.T) {
 		{"no home", Source{Hostname: "h"}, "", "default: failover.state.dir: there is no home directory to keep it in; set HOME, or write failover.state.dir=FOLDER"},
 		{"no home in the environment", Source{Hostname: "h", Home: func() (string, bool) { return "/known", true }}, "/known/interlok-ha/default/h", ""},
 		{"a home in the environment goes first",
-			Source{Hostname: "h", Environ: []string{"HOME=/home/u"}, Home: userdir.Home},
+			Source{Hostname: "h", Environ: []string{"HOME=/home/u"}, Home: Home},
 			"/home/u/.local/state/interlok-ha/default/h", ""},
 		{"no home, not needed", Source{Hostname: "h", Sets: []string{"failover.state.dir=/x"}}, "/x", ""},
 		{"no host name", Source{Root: true}, "", "default: failover.name: the host name cannot be used as the name: the name is empty; choose a name with --name or failover.name"},

@@ -59,3 +59,24 @@ func notOwnHome(home string, known bool, canCreate func(dir string) bool) bool {
 	isLikeContainer := !known || home == "/"
 	return isLikeContainer && !canCreate(home) && !canCreate(filepath.Join(home, ".local", "state"))
 }
+
+// Home returns a folder for persistent state when $HOME is missing or unusable. It prefers the home directory
+// from the system's user database, and falls back to a folder in the temporary directory. The second result
+// reports whether the folder survives a reboot.
+//
+// Anyone can create folders in the temporary directory, so callers must check the folder's owner.
+func Home() (dir string, lasts bool) {
+	uid := os.Geteuid()
+	home := ""
+	if u, err := user.LookupId(strconv.Itoa(uid)); err == nil {
+		home = u.HomeDir
+	}
+	return homeOr(home, uid, os.TempDir(), userdir.CanCreate)
+}
+
+func homeOr(home string, uid int, tempDir string, canCreate func(dir string) bool) (dir string, lasts bool) {
+	if filepath.IsAbs(home) && canCreate(home) {
+		return filepath.Join(home, ".local", "state"), true
+	}
+	return userdir.Temp(uid, tempDir), false
+}

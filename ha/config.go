@@ -16,7 +16,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/flow"
 	"github.com/interlok-ha/interlok-ha/instance"
 	"github.com/interlok-ha/interlok-ha/internal/setting"
-	"github.com/interlok-ha/interlok-ha/internal/userdir"
 )
 
 // Config has the settings for [Join]. A field that is set takes precedence over the environment.
@@ -175,7 +174,7 @@ func (cfg *Config) load(environ []string) (*config.Settings, error) {
 		Sets:     set,
 		Hostname: host,
 		Root:     os.Geteuid() == 0,
-		Home:     userdir.Home,
+		Home:     config.Home,
 	})
 	if err != nil {
 		return nil, err

@@ -160,7 +160,7 @@ func (c *Config) fillDefaults() (err error) {
 			Sets:     c.Set,
 			Hostname: host,
 			Root:     os.Geteuid() == 0,
-			Home:     userdir.Home,
+			Home:     config.Home,
 		})
 	}
 

@@ -1,10 +1,8 @@
-// Package userdir finds the folders in which a user's instances have their state and their sockets.
+// Package userdir finds the folders in which a user's instances may create files, such as their sockets.
 package userdir
 
 import (
 	"fmt"
-	"os"
-	"os/user"
 	"path/filepath"
 	"runtime"
 	"strconv"
@@ -22,34 +20,13 @@ func Lookup(environ []string, name string) string {
 	return ""
 }
 
-// Home returns a folder for persistent state when $HOME is missing or unusable. It prefers the home directory
-// from the system's user database, and falls back to a folder in the temporary directory. The second result
-// reports whether the folder survives a reboot.
-//
-// Anyone can create folders in the temporary directory, so callers must check the folder's owner.
-func Home() (dir string, lasts bool) {
-	uid := os.Geteuid()
-	home := ""
-	if u, err := user.LookupId(strconv.Itoa(uid)); err == nil {
-		home = u.HomeDir
-	}
-	return homeOr(home, uid, os.TempDir(), CanCreate)
-}
-
-func homeOr(home string, uid int, tempDir string, canCreate func(dir string) bool) (dir string, lasts bool) {
-	if filepath.IsAbs(home) && canCreate(home) {
-		return filepath.Join(home, ".local", "state"), true
-	}
-	return userTemp(uid, tempDir), false
-}
-
 const (
 	systemSockets  = "/run/interlok-ha" // the folder for the sockets of system services
 	userTempPrefix = "interlok-ha-"     // begins the name of a user's folder in the temporary directory
 )
 
-// userTemp returns the folder of a user in the temporary directory.
-func userTemp(uid int, tempDir string) string {
+// Temp returns the folder of a user in the temporary directory.
+func Temp(uid int, tempDir string) string {
 	return filepath.Join(tempDir, userTempPrefix+strconv.Itoa(uid))
 }
 
@@ -65,7 +42,7 @@ func SocketRoot(environ []string, uid int, tempDir string, canCreate func(dir st
 	if canCreate(systemSockets) {
 		return systemSockets
 	}
-	return userTemp(uid, tempDir)
+	return Temp(uid, tempDir)
 }
 
 // SocketDir returns the folder for the sockets of a cluster.
