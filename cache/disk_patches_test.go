@@ -252,7 +252,7 @@ func TestSalvageNamesTheEntryWhosePatchesFollowADamagedOne(t *testing.T) {
 
 	ignore := func(string, *Entry) error { return nil }
 	if err := readCopy(bytes.NewReader(file), ignore); !strings.Contains(fmt.Sprint(err), says) {
-		t.Errorf("ReadCopy returns %v, want %q", err, says)
+		t.Errorf("readCopy returns %v, want %q", err, says)
 	}
 
 	f, _ := salvageFile(bytes.NewReader(file), nil)

@@ -242,7 +242,7 @@ func TestSalvageReturnsAReadErrorWithWhatItHasFound(t *testing.T) {
 			err = readCopy(open(), func(string, *Entry) error { read++; return nil })
 			wantErrorText(t, err, errBrokenDisk.Error())
 			if len(lost) != c.found || read != c.found {
-				t.Errorf("Salvage finds %d entries and ReadCopy %d, want %d", len(lost), read, c.found)
+				t.Errorf("Salvage finds %d entries and readCopy %d, want %d", len(lost), read, c.found)
 			}
 		})
 	}

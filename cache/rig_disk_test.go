@@ -252,7 +252,7 @@ func filesIn(t *testing.T, dir string) map[string]string {
 	return all
 }
 
-// readableEntries returns the entries that ReadCopy finds in a file.
+// readableEntries returns the entries that readCopy finds in a file.
 func readableEntries(t *testing.T, file []byte) map[string]string {
 	t.Helper()
 	all := map[string]string{}
