@@ -75,7 +75,7 @@ func (m *Machine) saveProgress() {
 	log := m.log
 
 	// An instance without a copy of the cache has no log, so it records the position of its master.
-	if master := m.peer(m.followed.Instance); master != nil && m.copyFlags.Has(announce.CopyNone) {
+	if master := m.peer(m.followed.Instance); master != nil && m.copyFlags.Has(heartbeat.CopyNone) {
 		log = master.Log
 	}
 

@@ -29,7 +29,7 @@ func TestChangedProgressIsSavedWhenItIsDue(t *testing.T) {
 	for _, c := range []rigCase[int]{
 		{"the log has grown", 10, unchanged},
 		{"an instance without a copy saves its master's position", 20, func(r *rig) {
-			r.copyFlags = announce.CopyNone
+			r.copyFlags = heartbeat.CopyNone
 			r.log = heartbeat.LogPos{}
 		}},
 		{"the last save was a moment ago", noSave, func(r *rig) { r.progress.nextSaveAt = r.now + 1 }},

@@ -170,7 +170,7 @@ func (m *eligibility) hasOrLocatesCommitted(p *peer) bool {
 // promisesNoDataLoss reports whether the settings promise that no acknowledged record is lost. Without that promise,
 // a new voter is admitted even if its cache cannot replicate, for example because a port is closed.
 func (m *eligibility) promisesNoDataLoss() bool {
-	return m.syncReplication || m.copyFlags.Has(announce.CopyDurable)
+	return m.syncReplication || m.copyFlags.Has(heartbeat.CopyDurable)
 }
 
 // isCurrentProcess reports whether p is this instance, or the latest process of another machine. It is false for the
@@ -193,5 +193,5 @@ type commitState struct {
 	borrowRequestSeq uint64
 	// announcedLoanFlag is what this master has last told the voters without a copy of the cache: that it borrows their
 	// votes, that it returns them, or neither (0). See loanFlag.
-	announcedLoanFlag announce.CopyFlags
+	announcedLoanFlag heartbeat.CopyFlags
 }

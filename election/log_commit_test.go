@@ -5,7 +5,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 func (r *rig) publishesHolders() bool {
@@ -148,7 +147,7 @@ func TestWaitForANewVotersCopyIsLimitedUnlessNoLossIsPromised(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"nothing is promised", "limited", unchanged},
 		{"the cache is synchronous", "unlimited", func(r *rig) { r.syncReplication = true }},
-		{"commits are durable", "unlimited", func(r *rig) { r.copyFlags |= announce.CopyDurable }},
+		{"commits are durable", "unlimited", func(r *rig) { r.copyFlags |= heartbeat.CopyDurable }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)

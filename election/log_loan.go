@@ -27,13 +27,13 @@ type Loan struct {
 // that, but it is then no candidate and has an empty log.
 func (p *peer) keepsNoCopy() bool {
 	if p.commitsByQuorum() {
-		return p.Copy.Flags.Has(announce.CopyNone)
+		return p.Copy.Flags.Has(heartbeat.CopyNone)
 	}
 	return !p.Flags.Has(heartbeat.FlagCandidate) && p.Log == heartbeat.LogPos{}
 }
 
 // commitsByQuorum reports whether the peer commits by a quorum of voters. It does not without failover.quorum.
-func (p *peer) commitsByQuorum() bool { return p.Copy.Flags.Has(announce.CopyCommits) }
+func (p *peer) commitsByQuorum() bool { return p.Copy.Flags.Has(heartbeat.CopyCommits) }
 
 // hasLentVotes reports whether the votes of p, a voter without a copy of the cache, count for this master's own copy.
 // They do once p has answered the master's request, and has stored which master borrows them. Later masters learn from
@@ -46,7 +46,7 @@ func (m *eligibility) hasLentVotes(p *peer) bool {
 	if asked == 0 || p == &m.selfBuffer || !p.keepsNoCopy() {
 		return false
 	}
-	stored := p.Copy.Flags.Has(announce.CopyIntact) && p.Copy.Sole == m.ownMachineID()
+	stored := p.Copy.Flags.Has(heartbeat.CopyIntact) && p.Copy.Sole == m.ownMachineID()
 	lent := p.votedOnSeq >= asked && (stored || !p.commitsByQuorum())
 	return lent || !m.ruleOn(rule.LoanFirst)
 }
@@ -98,7 +98,7 @@ func (m *eligibility) mustBorrowVotes() bool {
 // votes, every peer without a copy of the cache has to store that. If it returns them, every peer that still names a
 // borrower has to clear that name.
 func (m *Machine) mustUpdateLoan(p *peer) bool {
-	if m.term.announcedLoanFlag == announce.CopyBorrow {
+	if m.term.announcedLoanFlag == heartbeat.CopyBorrow {
 		return p.keepsNoCopy()
 	}
 	return !p.Copy.Sole.IsZero()
@@ -110,14 +110,14 @@ func (m *Machine) mustUpdateLoan(p *peer) bool {
 //
 // A loan must not end while only this master has a committed record. So CopyReturn waits until the master no longer
 // counts the lent votes, and a quorum of voters has every committed record.
-func (m *eligibility) loanFlag() announce.CopyFlags {
+func (m *eligibility) loanFlag() heartbeat.CopyFlags {
 	switch {
 	case !m.state.Reigns():
 		return 0
 	case m.term.borrowRequestSeq > 0:
-		return announce.CopyBorrow
+		return heartbeat.CopyBorrow
 	case !m.ruleOn(rule.Return):
-		return announce.CopyReturn
+		return heartbeat.CopyReturn
 	case m.commitHolders.Lent > 0 || m.commitHolders.Forced:
 		return 0
 	}
@@ -126,7 +126,7 @@ func (m *eligibility) loanFlag() announce.CopyFlags {
 	if complete < int(m.voters.Quorum) {
 		return 0
 	}
-	return announce.CopyReturn
+	return heartbeat.CopyReturn
 }
 
 // updateLoan stores which master has borrowed this voter's votes to commit cache records alone. Only the master that
@@ -137,14 +137,14 @@ func (m *Machine) updateLoan(sender *peer) {
 		return
 	}
 
-	lender := m.copyFlags.Has(announce.CopyNone)
+	lender := m.copyFlags.Has(heartbeat.CopyNone)
 	switch {
 	case !sender.commitsByQuorum():
 		// A master without a quorum knows no loans, so it would never return the votes.
 		m.setLoan(Loan{})
-	case sender.Copy.Flags.Has(announce.CopyReturn):
+	case sender.Copy.Flags.Has(heartbeat.CopyReturn):
 		m.setLoan(Loan{Known: lender})
-	case sender.Copy.Flags.Has(announce.CopyBorrow) && lender:
+	case sender.Copy.Flags.Has(heartbeat.CopyBorrow) && lender:
 		m.setLoan(Loan{Known: true, To: sender.seat().Machine()})
 	}
 }
@@ -172,25 +172,25 @@ func (m *Machine) announceStoredLoan() {
 
 // copySection returns Packet.Copy for an outgoing packet, which describes this instance's copy of the cache. If this
 // instance has let its votes count for a master's copy instead, the result names that master.
-func (m *leadership) copySection() announce.Copy {
+func (m *leadership) copySection() heartbeat.Copy {
 	if !m.commitsByQuorum() {
 		// Without a quorum the section only reports that this instance has crashed and may have lost commits. That
 		// lasts until its copy has caught up with a master.
-		var c announce.Copy
-		crashed := m.copyFlags.Has(announce.CopyRelied) && !m.copyFlags.Has(announce.CopyIntact)
-		c.Flags.Set(crashed, announce.CopyRelied)
+		var c heartbeat.Copy
+		crashed := m.copyFlags.Has(heartbeat.CopyRelied) && !m.copyFlags.Has(heartbeat.CopyIntact)
+		c.Flags.Set(crashed, heartbeat.CopyRelied)
 		return c
 	}
 
-	c := announce.Copy{Flags: m.copyFlags | announce.CopyCommits, Sole: m.disk.Loan.To}
+	c := heartbeat.Copy{Flags: m.copyFlags | heartbeat.CopyCommits, Sole: m.disk.Loan.To}
 
 	// A voter without a copy has no records to lose. It counts as intact if its stored Loan is up to date.
-	if c.Flags.Has(announce.CopyNone) {
-		c.Flags &^= announce.CopyIntact
-		c.Flags.Set(m.disk.Loan.Known && m.isStored(m.loanSaveSeq), announce.CopyIntact)
+	if c.Flags.Has(heartbeat.CopyNone) {
+		c.Flags &^= heartbeat.CopyIntact
+		c.Flags.Set(m.disk.Loan.Known && m.isStored(m.loanSaveSeq), heartbeat.CopyIntact)
 	}
 
 	// No record was committed with the votes of a new instance, so it has lost none.
-	c.Flags.Set(m.stateDirIsNew, announce.CopyIntact)
+	c.Flags.Set(m.stateDirIsNew, heartbeat.CopyIntact)
 	return c
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // lagWithLender makes this instance a master whose slave b lags while a write waits. The voter c keeps no copy.
@@ -43,10 +42,10 @@ func TestLentVotesCountOnceTheLenderHasStoredThisMaster(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the lender has answered", true, unchanged},
 		{"the master no longer borrows", false, func(r *rig) { r.term.borrowRequestSeq = 0 }},
-		{"the voter keeps a copy", false, func(r *rig) { r.c.Copy.Flags &^= announce.CopyNone }},
+		{"the voter keeps a copy", false, func(r *rig) { r.c.Copy.Flags &^= heartbeat.CopyNone }},
 		{"the lender names another master", false, func(r *rig) { r.lendVotes(r.c, r.b.seat().Machine()) }},
 		{"the answer is older than the request", false, func(r *rig) { r.c.votedOnSeq-- }},
-		{"the lender's release cannot store a loan", true, func(r *rig) { r.c.Copy = announce.Copy{} }},
+		{"the lender's release cannot store a loan", true, func(r *rig) { r.c.Copy = heartbeat.Copy{} }},
 		{"the answer is missing, and the rule is off", true, func(r *rig) {
 			r.c.votedOnSeq--
 			r.cfg.Off = rule.LoanFirst
@@ -128,7 +127,7 @@ func TestMasterAnnouncesAChangeOfTheLoanAtOnceIfALenderHasToAct(t *testing.T) {
 		{"nothing is lent", false, func(r *rig) { r.reportComplete(r.b) }},
 		{"it stops borrowing, but cannot return the votes yet", false, func(r *rig) {
 			r.lendVotes(r.c, r.ownMachineID())
-			r.term.announcedLoanFlag = announce.CopyBorrow
+			r.term.announcedLoanFlag = heartbeat.CopyBorrow
 			r.reportComplete()
 		}},
 	} {
@@ -146,12 +145,12 @@ func TestMasterAnnouncesAChangeOfTheLoanAtOnceIfALenderHasToAct(t *testing.T) {
 // The flag CopyReturn ends the loan of a witness's votes. A master must not send it while only its own copy may have a
 // committed record.
 func TestMasterReturnsVotesOnceAQuorumHasAllCommittedRecords(t *testing.T) {
-	for _, c := range []rigCase[announce.CopyFlags]{
-		{"a slave has all records", announce.CopyReturn, unchanged},
+	for _, c := range []rigCase[heartbeat.CopyFlags]{
+		{"a slave has all records", heartbeat.CopyReturn, unchanged},
 		{"only the master has them", 0, func(r *rig) { r.reportComplete() }},
 		{"that slave is not the listed machine", 0, func(r *rig) { r.b.Mark++ }},
 		{"the term has ended", 0, func(r *rig) { r.state = heartbeat.StateSlave }},
-		{"only the master has them, and the rule is off", announce.CopyReturn, func(r *rig) {
+		{"only the master has them, and the rule is off", heartbeat.CopyReturn, func(r *rig) {
 			r.reportComplete()
 			r.cfg.Off = rule.Return
 		}},
@@ -173,23 +172,23 @@ func TestVoterWithoutACopyLendsOnlyToTheLatestMasterThatItFollows(t *testing.T) 
 
 	for _, c := range []rigCase[Loan]{
 		{"its master borrows", lent, unchanged},
-		{"its master requests nothing", Loan{}, func(r *rig) { r.b.Copy.Flags &^= announce.CopyBorrow }},
+		{"its master requests nothing", Loan{}, func(r *rig) { r.b.Copy.Flags &^= heartbeat.CopyBorrow }},
 		{"the sender is no longer master", Loan{}, func(r *rig) { r.b.State = heartbeat.StateStopping }},
 		{"it follows another master", Loan{}, func(r *rig) { r.followed.Instance = r.c.Instance }},
 		{"it knows of a later term", Loan{}, func(r *rig) { r.disk.Reigned = r.lastTerm + 1 }},
-		{"it keeps a copy", Loan{}, func(r *rig) { r.copyFlags = announce.CopyIntact }},
+		{"it keeps a copy", Loan{}, func(r *rig) { r.copyFlags = heartbeat.CopyIntact }},
 		{"it does not commit by a quorum", Loan{}, func(r *rig) { r.cfg.Commits = false }},
 		{"its master returns the votes", Loan{Known: true}, func(r *rig) {
 			r.disk.Loan = lent
-			r.b.Copy.Flags = announce.CopyCommits | announce.CopyReturn
+			r.b.Copy.Flags = heartbeat.CopyCommits | heartbeat.CopyReturn
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			r.useCommits()
 			r.follow(r.b)
-			r.copyFlags = announce.CopyNone
-			r.b.Copy.Flags |= announce.CopyBorrow
+			r.copyFlags = heartbeat.CopyNone
+			r.b.Copy.Flags |= heartbeat.CopyBorrow
 			c.vary(r)
 
 			r.updateLoan(r.b)
@@ -226,22 +225,22 @@ func TestLenderIsIntactOnlyIfItsLoanIsUpToDate(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			r.useCommits()
-			r.copyFlags |= announce.CopyNone
+			r.copyFlags |= heartbeat.CopyNone
 			c.vary(r)
 
-			c.check(t, "is intact", r.copySection().Flags.Has(announce.CopyIntact))
+			c.check(t, "is intact", r.copySection().Flags.Has(heartbeat.CopyIntact))
 		})
 	}
 }
 
 // CopyRelied means that a program has waited for a commit. A copy without CopyIntact may have lost records in a crash.
 func TestWithoutAQuorumPacketsReportOnlyACrashThatMayHaveLostCommits(t *testing.T) {
-	for _, c := range []rigCase[announce.CopyFlags]{
+	for _, c := range []rigCase[heartbeat.CopyFlags]{
 		{"no caller has waited for a commit", 0, unchanged},
-		{"a caller has waited before a crash", announce.CopyRelied, func(r *rig) {
-			r.copyFlags = announce.CopyRelied
+		{"a caller has waited before a crash", heartbeat.CopyRelied, func(r *rig) {
+			r.copyFlags = heartbeat.CopyRelied
 		}},
-		{"the copy is intact", 0, func(r *rig) { r.copyFlags = announce.CopyRelied | announce.CopyIntact }},
+		{"the copy is intact", 0, func(r *rig) { r.copyFlags = heartbeat.CopyRelied | heartbeat.CopyIntact }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)

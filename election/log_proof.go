@@ -48,7 +48,7 @@ func (m *eligibility) checkLogCompleteness(hasLogOf func(*peer) bool) logComplet
 	// possible clone does not count in place of its original, which may have later records.
 	strict := m.hearsMajorityOfVoters()
 	here := func(p *peer) bool {
-		if p.Copy.Flags.Has(announce.CopyNone) {
+		if p.Copy.Flags.Has(heartbeat.CopyNone) {
 			return true
 		}
 		return hasLogOf(p) && !(strict && m.mayBeClone(p))
@@ -66,7 +66,7 @@ func (m *eligibility) checkLogCompleteness(hasLogOf func(*peer) bool) logComplet
 // have lost no records either, and the new master must have its log too.
 func (m *eligibility) provesLogComplete(p *peer, hasLogOf func(*peer) bool) bool {
 	intact := func(q *peer) bool {
-		return hasLogOf(q) && (q.Copy.Flags.Has(announce.CopyIntact) || !m.ruleOn(rule.Intact))
+		return hasLogOf(q) && (q.Copy.Flags.Has(heartbeat.CopyIntact) || !m.ruleOn(rule.Intact))
 	}
 
 	sole := p.Copy.Sole
@@ -74,7 +74,7 @@ func (m *eligibility) provesLogComplete(p *peer, hasLogOf func(*peer) bool) bool
 		return intact(p)
 	}
 	return m.anyInstance(func(q *peer) bool {
-		return q.seat().Machine() == sole && intact(q) && !q.Copy.Flags.Has(announce.CopyNone)
+		return q.seat().Machine() == sole && intact(q) && !q.Copy.Flags.Has(heartbeat.CopyNone)
 	})
 }
 
@@ -140,7 +140,7 @@ func (m *eligibility) anyInstance(match func(*peer) bool) bool {
 
 // anyVoterCommitsToDisk reports whether any voter acknowledges a record only after it has written it to disk.
 func (m *eligibility) anyVoterCommitsToDisk() bool {
-	return m.sumVotes(func(p *peer) bool { return p.Copy.Flags.Has(announce.CopyDurable) }) > 0
+	return m.sumVotes(func(p *peer) bool { return p.Copy.Flags.Has(heartbeat.CopyDurable) }) > 0
 }
 
 // hasVoterWithoutQuorum reports whether a voter has no quorum configured. Such a voter cannot help to prove that a log

@@ -13,13 +13,13 @@ import (
 // useDurableCommits is like useCommits, but this instance commits to disk.
 func (r *rig) useDurableCommits() {
 	r.useCommits()
-	r.copyFlags |= announce.CopyDurable
+	r.copyFlags |= heartbeat.CopyDurable
 }
 
 // crash makes the peers report that they may have lost records.
 func (r *rig) crash(peers ...*peer) {
 	for _, p := range peers {
-		p.Copy.Flags &^= announce.CopyIntact
+		p.Copy.Flags &^= heartbeat.CopyIntact
 	}
 }
 
@@ -119,11 +119,11 @@ func TestLenderProvesALogOnlyTogetherWithItsBorrower(t *testing.T) {
 	for _, c := range []rigCase[logCompleteness]{
 		{"both are intact", logProvedComplete, unchanged},
 		{"the lender may have forgotten a loan", logUnprovable, func(r *rig) { r.crash(r.c) }},
-		{"the borrower has dropped its copy", logUnprovable, func(r *rig) { r.b.Copy.Flags |= announce.CopyNone }},
+		{"the borrower has dropped its copy", logUnprovable, func(r *rig) { r.b.Copy.Flags |= heartbeat.CopyNone }},
 		{"the borrower is away", logMayLackCommits, func(r *rig) { r.silence(r.b) }},
 		{"the borrower is away, and the rule is off", logProvedComplete, func(r *rig) {
 			r.silence(r.b)
-			r.copyFlags = announce.CopyIntact
+			r.copyFlags = heartbeat.CopyIntact
 			r.cfg.Off = rule.Loan
 		}},
 	} {
@@ -216,10 +216,10 @@ func TestCandidateWithoutAQuorumMayHaveBeenTheLastMaster(t *testing.T) {
 			r.c.left = true
 		}},
 		{"it is no candidate", false, func(r *rig) { r.c.Flags &^= heartbeat.FlagCandidate }},
-		{"it was upgraded", false, func(r *rig) { r.restart(r.c).Copy.Flags = announce.CopyCommits }},
+		{"it was upgraded", false, func(r *rig) { r.restart(r.c).Copy.Flags = heartbeat.CopyCommits }},
 		{"it was upgraded after its term", true, func(r *rig) {
 			r.followed.Instance = r.c.Instance
-			r.restart(r.c).Copy.Flags = announce.CopyCommits
+			r.restart(r.c).Copy.Flags = heartbeat.CopyCommits
 		}},
 		{"it has appeared after this instance won", false, (*rig).winWithAllVotes},
 	} {
@@ -304,7 +304,7 @@ func TestWinnerWaitsForTheVotersToReportTheirLogs(t *testing.T) {
 func TestForcedWinnerKnowsItsLogCompleteIfItsOwnVotesAreAQuorum(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"its copy is intact", true, unchanged},
-		{"its copy may have lost records", false, func(r *rig) { r.copyFlags &^= announce.CopyIntact }},
+		{"its copy may have lost records", false, func(r *rig) { r.copyFlags &^= heartbeat.CopyIntact }},
 		{"the quorum needs another voter", false, func(r *rig) { r.voters.Quorum = 2 }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -335,11 +335,11 @@ func TestWinnerWorksWithoutAProofOnlyIfNoneIsExpectedOrRequired(t *testing.T) {
 		{"the absent voter keeps no copy", true, func(r *rig) { r.keepNoCopy(r.c) }},
 		{"the absent voter keeps no copy, and commits are durable", false, func(r *rig) {
 			r.keepNoCopy(r.c)
-			r.copyFlags |= announce.CopyDurable
+			r.copyFlags |= heartbeat.CopyDurable
 		}},
 		{"commits are durable, but a voter has no quorum", true, func(r *rig) {
 			r.dropQuorumCommits(r.b)
-			r.copyFlags |= announce.CopyDurable
+			r.copyFlags |= heartbeat.CopyDurable
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // waitForOperator is the Config.PromoteWait with which only an operator may accept a possible loss of records.
@@ -118,7 +117,7 @@ func TestForcedWinnerNotesWhatTheMissingVotersMayHave(t *testing.T) {
 		{"a majority is present", doubts{}, func(r *rig) { r.renewContact(r.b) }},
 		{"the claim was not forced", doubts{}, func(r *rig) { r.claim.kind = claimAfterSilence }},
 		{"the cluster is new", doubts{}, func(r *rig) {
-			r.copyFlags &^= announce.CopyDurable
+			r.copyFlags &^= heartbeat.CopyDurable
 			r.claim.coldStart = true
 			r.disk.Reigned = 0
 		}},
@@ -126,7 +125,7 @@ func TestForcedWinnerNotesWhatTheMissingVotersMayHave(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			r.useCommits()
-			r.copyFlags |= announce.CopyDurable
+			r.copyFlags |= heartbeat.CopyDurable
 			r.silence(r.b, r.c)
 			r.claim.kind = claimForced
 			c.vary(r)
@@ -269,15 +268,15 @@ func TestLossIsReportedUpToTheLongestUnreachableLog(t *testing.T) {
 // An asynchronous cache may lose its latest writes. A new master warns of that only if a program has waited for a
 // commit, which the flag CopyRelied records.
 func TestAsynchronousCacheWarnsOfLossOnlyIfACallerReliedOnCommits(t *testing.T) {
-	reliedHere := func(r *rig) { r.copyFlags = announce.CopyRelied | announce.CopyIntact }
+	reliedHere := func(r *rig) { r.copyFlags = heartbeat.CopyRelied | heartbeat.CopyIntact }
 
 	for _, c := range []rigCase[bool]{
 		{"no caller has waited", false, unchanged},
 		{"a caller has waited here", true, reliedHere},
-		{"a caller has waited at a peer", true, func(r *rig) { r.b.Copy.Flags = announce.CopyRelied }},
+		{"a caller has waited at a peer", true, func(r *rig) { r.b.Copy.Flags = heartbeat.CopyRelied }},
 		{"only an earlier process of a peer says so", false, func(r *rig) {
 			r.restart(r.b)
-			r.b.Copy.Flags = announce.CopyRelied
+			r.b.Copy.Flags = heartbeat.CopyRelied
 		}},
 		{"there is no quorum, and this process has been master", false, func(r *rig) {
 			reliedHere(r)
@@ -357,7 +356,7 @@ func TestStateDirectoryIsNewOnlyUntilItsLogHasRecords(t *testing.T) {
 // Only a voter without a copy of the cache keeps track of which master has borrowed its votes.
 func TestStoredLoanIsOutdatedOnceTheVoterKeepsACopy(t *testing.T) {
 	for _, c := range []rigCase[bool]{
-		{"it keeps no copy", true, func(r *rig) { r.updateLogState(LogAt{Copy: announce.CopyNone}) }},
+		{"it keeps no copy", true, func(r *rig) { r.updateLogState(LogAt{Copy: heartbeat.CopyNone}) }},
 		{"it keeps a copy", false, func(r *rig) { r.updateLogState(LogAt{}) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -549,7 +548,7 @@ func TestSlaveThatMayLackDurableCommitsNeverClaims(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			r.useCommits()
-			r.copyFlags |= announce.CopyDurable
+			r.copyFlags |= heartbeat.CopyDurable
 			r.silence(r.b, r.c)
 			c.vary(r)
 

@@ -43,12 +43,12 @@ func TestForcedMasterEndsNoLoan(t *testing.T) {
 
 	b.reports(commitsKeepUp, a, b)
 	w.run(2 * delay)
-	if flags := b.lastSent(heartbeat.KindHeartbeat).Copy.Flags; !b.holders.Forced || flags.Has(announce.CopyReturn) {
+	if flags := b.lastSent(heartbeat.KindHeartbeat).Copy.Flags; !b.holders.Forced || flags.Has(heartbeat.CopyReturn) {
 		t.Errorf("holders = %+v, flags = %v, want forced holders and no CopyReturn", b.holders, flags)
 	}
 }
 
-const intactOnDisk = announce.CopyIntact | announce.CopyDurable
+const intactOnDisk = heartbeat.CopyIntact | heartbeat.CopyDurable
 
 func committing(position uint16) option {
 	return func(c *election.Config, _ *election.State) {
@@ -57,7 +57,7 @@ func committing(position uint16) option {
 }
 
 // has tells the node that its synchronous cache ends at record last of the first term.
-func (n *node) has(last uint64, flags announce.CopyFlags) {
+func (n *node) has(last uint64, flags heartbeat.CopyFlags) {
 	n.step(election.LogAt{Log: heartbeat.LogPos{Epoch: 1, N: last}, Sync: true, Copy: flags})
 }
 
@@ -80,7 +80,7 @@ func threeVoters(t *testing.T, lender bool, more ...option) (w *world, a, b, c *
 	a, b = w.node(1, append(more, committing(1))...), w.node(2, committing(2))
 	if lender {
 		c = w.node(3, committing(3), witness)
-		c.step(election.LogAt{Sync: true, Copy: announce.CopyNone})
+		c.step(election.LogAt{Sync: true, Copy: heartbeat.CopyNone})
 	} else {
 		c = w.node(3, committing(3))
 	}
@@ -109,7 +109,7 @@ func TestOnlyVotersAreHolders(t *testing.T) {
 	}
 
 	// The view names a voter whose copy is no longer on disk.
-	c.has(5, announce.CopyIntact)
+	c.has(5, heartbeat.CopyIntact)
 	w.run(2 * delay)
 	if v := a.commit(); !v.Durable || !slices.Equal(v.InMemory, []string{c.cfg.Name}) {
 		t.Errorf("the view is %+v, want only %s in memory", v, c.cfg.Name)
@@ -132,7 +132,7 @@ func TestQuorumOfIntactCopiesTakesOverAtOnce(t *testing.T) {
 // its instance becomes master only by force, and warns of a possible loss.
 func TestDamagedCopyDoesNotVouch(t *testing.T) {
 	w, oldMaster, intact, damaged := threeVoters(t, allKeepCopies)
-	damaged.has(2, announce.CopyDurable)
+	damaged.has(2, heartbeat.CopyDurable)
 
 	oldMaster.frozen = true
 	w.run(5 * down)
@@ -151,11 +151,11 @@ func TestDamagedCopyDoesNotVouch(t *testing.T) {
 // The successor of an asynchronous cache cannot prove its log complete. It warns only if a program has waited for a
 // commit (CopyRelied), even if only the other voter knows of that.
 func TestRelianceOfAnotherVoter(t *testing.T) {
-	for flags, want := range map[announce.CopyFlags]bool{0: false, announce.CopyRelied: true} {
+	for flags, want := range map[heartbeat.CopyFlags]bool{0: false, heartbeat.CopyRelied: true} {
 		t.Run(fmt.Sprint("flags=", flags), func(t *testing.T) {
 			w, oldMaster, successor, otherVoter := threeVoters(t, allKeepCopies)
-			oldMaster.step(election.LogAt{Log: pos(1, 5), Async: true, Copy: announce.CopyIntact})
-			successor.step(election.LogAt{Log: pos(1, 5), Async: true, Copy: announce.CopyIntact})
+			oldMaster.step(election.LogAt{Log: pos(1, 5), Async: true, Copy: heartbeat.CopyIntact})
+			successor.step(election.LogAt{Log: pos(1, 5), Async: true, Copy: heartbeat.CopyIntact})
 			otherVoter.step(election.LogAt{Log: pos(1, 5), Async: true, Copy: flags})
 			w.run(2 * delay)
 
@@ -171,7 +171,7 @@ func TestRelianceOfAnotherVoter(t *testing.T) {
 // CopyRelied means that a program has waited for a commit of the asynchronous cache. The first master after a start
 // then warns of a possible loss.
 func TestWithoutAQuorumOnlyAStartFromAReliedCopyWarnsOfLoss(t *testing.T) {
-	relied := election.LogAt{Log: pos(7, 5), Async: true, Copy: announce.CopyRelied}
+	relied := election.LogAt{Log: pos(7, 5), Async: true, Copy: heartbeat.CopyRelied}
 	for at, want := range map[election.LogAt]bool{relied: true, {Log: pos(7, 5), Async: true}: false} {
 		t.Run(fmt.Sprint("flags=", at.Copy), func(t *testing.T) {
 			n := newWorld(t).node(me)
@@ -196,8 +196,8 @@ func TestWithoutAQuorumOnlyAStartFromAReliedCopyWarnsOfLoss(t *testing.T) {
 // A new master warns of a possible loss if a peer has crashed after a program waited for a commit (CopyRelied), and has
 // not caught up since. The winner was stopped gracefully before the others crashed, so only they know of the crash.
 func TestCrashOfOthersWithoutAQuorum(t *testing.T) {
-	caughtUp := announce.CopyRelied | announce.CopyIntact
-	for flags, want := range map[announce.CopyFlags]bool{0: false, announce.CopyRelied: true, caughtUp: false} {
+	caughtUp := heartbeat.CopyRelied | heartbeat.CopyIntact
+	for flags, want := range map[heartbeat.CopyFlags]bool{0: false, heartbeat.CopyRelied: true, caughtUp: false} {
 		t.Run(fmt.Sprint("flags=", flags), func(t *testing.T) {
 			w := newWorld(t)
 			winner, other := w.node(me), w.node(me+1)
@@ -339,7 +339,7 @@ func TestVotersWaitForACopy(t *testing.T) {
 func TestLostBorrowerIsReported(t *testing.T) {
 	// The slave's cache is asynchronous, and its copy has every write that it has acknowledged.
 	w, oldMaster, successor, _ := threeVoters(t, thirdKeepsNoCopy)
-	successor.step(election.LogAt{Log: successor.log.Log, Async: true, Copy: announce.CopyIntact})
+	successor.step(election.LogAt{Log: successor.log.Log, Async: true, Copy: heartbeat.CopyIntact})
 
 	// The slave is no longer in sync, so the master borrows the witness's vote.
 	completeCopies := []*node{oldMaster}

@@ -101,7 +101,7 @@ func TestMasterThatCommitsByQuorumRequestsALoanInItsPackets(t *testing.T) {
 	r.cfg.Commits = true
 	r.term.borrowRequestSeq = 1
 
-	if flags := r.nextHeartbeat().Copy.Flags; !flags.Has(announce.CopyBorrow) {
+	if flags := r.nextHeartbeat().Copy.Flags; !flags.Has(heartbeat.CopyBorrow) {
 		t.Errorf("flags of the copy = %#x, want the request for a loan among them", flags)
 	}
 }

@@ -207,9 +207,9 @@ func (r *rig) useQuorum() {
 func (r *rig) useCommits() {
 	r.useQuorum()
 	r.cfg.Commits = true
-	r.copyFlags = announce.CopyIntact
+	r.copyFlags = heartbeat.CopyIntact
 	for _, p := range r.peers {
-		p.Copy.Flags = announce.CopyCommits | announce.CopyIntact
+		p.Copy.Flags = heartbeat.CopyCommits | heartbeat.CopyIntact
 	}
 }
 
@@ -220,7 +220,7 @@ func (r *rig) keepNoCopy(p *peer) { r.lendVotes(p, announce.Machine{}) }
 func (*rig) lendVotes(p *peer, to announce.Machine) {
 	p.Flags &^= heartbeat.FlagCandidate
 	p.Log = heartbeat.LogPos{}
-	p.Copy.Flags |= announce.CopyNone
+	p.Copy.Flags |= heartbeat.CopyNone
 	p.Copy.Sole = to
 }
 

@@ -21,9 +21,9 @@ func TestViewOfAClaimerHasTheEpochOfItsClaim(t *testing.T) {
 // commitToDisk lets all instances commit by a quorum, and acknowledge a record only once it is on disk.
 func (r *rig) commitToDisk() {
 	r.cfg.Commits = true
-	r.copyFlags = announce.CopyDurable
+	r.copyFlags = heartbeat.CopyDurable
 	for _, p := range r.peers {
-		p.Copy.Flags = announce.CopyCommits | announce.CopyDurable
+		p.Copy.Flags = heartbeat.CopyCommits | heartbeat.CopyDurable
 	}
 }
 
@@ -32,10 +32,10 @@ func TestViewNamesTheVotersThatDoNotCommitToDisk(t *testing.T) {
 
 	for _, c := range []rigCase[names]{
 		{"all commit to disk", names{}, unchanged},
-		{"one commits to memory", names{inMemory: "b"}, func(r *rig) { r.b.Copy.Flags = announce.CopyCommits }},
+		{"one commits to memory", names{inMemory: "b"}, func(r *rig) { r.b.Copy.Flags = heartbeat.CopyCommits }},
 		{"one has no quorum", names{earlier: "b"}, func(r *rig) { r.dropQuorumCommits(r.b) }},
 		{"one keeps no copy", names{}, func(r *rig) {
-			r.b.Copy.Flags = announce.CopyCommits | announce.CopyNone
+			r.b.Copy.Flags = heartbeat.CopyCommits | heartbeat.CopyNone
 		}},
 		{"a spare runs an early release", names{}, func(r *rig) { r.add("d") }},
 		{"a voter's previous process did", names{}, func(r *rig) { r.silence(r.add("b")) }},

@@ -119,7 +119,7 @@ func (m *Machine) forget(name string) {
 
 			// Include the section Copy. Without it the peers would take the silent instance for one without a
 			// quorum, and a new master would not wait for its committed records.
-			q.Copy.Flags = p.Copy.Flags & (announce.CopyCommits | announce.CopyDurable | announce.CopyNone)
+			q.Copy.Flags = p.Copy.Flags & (heartbeat.CopyCommits | heartbeat.CopyDurable | heartbeat.CopyNone)
 			q.Traits.Set(p.commitsByQuorum(), announce.TraitSections)
 			m.out.Send = append(m.out.Send, Message{Packet: q, Everyone: true, To: to})
 		}

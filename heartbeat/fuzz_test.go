@@ -110,7 +110,7 @@ func genPacket(t *rapid.T) *Packet {
 	}
 	if rapid.Bool().Draw(t, "sections") {
 		p.Traits = announce.TraitSections
-		p.Copy.Flags = announce.CopyFlags(rapid.Byte().Draw(t, "copy"))
+		p.Copy.Flags = CopyFlags(rapid.Byte().Draw(t, "copy"))
 		node := id.Draw(t, "sole")
 		p.Copy.Sole = announce.Machine{Node: [4]byte(node[:4]), Mark: rapid.Uint16().Draw(t, "sole's mark")}
 	}

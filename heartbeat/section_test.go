@@ -9,8 +9,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/release"
 )
 
-var someCopy = announce.Copy{
-	Flags: announce.CopyCommits | announce.CopyIntact | announce.CopyNone,
+var someCopy = Copy{
+	Flags: CopyCommits | CopyIntact | CopyNone,
 	Sole:  announce.Machine{Node: [4]byte{0xa1, 0xa2, 0xa3, 0xa4}, Mark: 0x0102},
 }
 
@@ -28,9 +28,9 @@ func TestSectionBytes(t *testing.T) {
 	if got := string(p.append(nil)); got != head+"\x80"+copySection {
 		t.Errorf("the packet ends with % x", got[len(head):])
 	}
-	flags := []announce.CopyFlags{announce.CopyCommits, announce.CopyIntact, announce.CopyDurable, announce.CopyNone,
-		announce.CopyBorrow, announce.CopyReturn}
-	if !slices.Equal(flags, []announce.CopyFlags{1, 2, 4, 8, 16, 32}) {
+	flags := []CopyFlags{CopyCommits, CopyIntact, CopyDurable, CopyNone,
+		CopyBorrow, CopyReturn}
+	if !slices.Equal(flags, []CopyFlags{1, 2, 4, 8, 16, 32}) {
 		t.Errorf("the flags are %v", flags)
 	}
 }
@@ -103,27 +103,27 @@ func TestSectionsOfLaterReleases(t *testing.T) {
 	const unknown = "\x63\x03\x01\x07\xff"
 	for name, c := range map[string]struct {
 		tail string // from the traits on
-		want announce.Copy
+		want Copy
 	}{
 		"copy":                     {"\x80" + copySection, someCopy},
-		"none":                     {"\x80", announce.Copy{}},
-		"without the trait":        {"\x01" + copySection, announce.Copy{}},
+		"none":                     {"\x80", Copy{}},
+		"without the trait":        {"\x01" + copySection, Copy{}},
 		"unknown before":           {"\x80" + unknown + copySection, someCopy},
 		"unknown after":            {"\x80" + copySection + unknown, someCopy},
 		"empty before":             {"\x80\x00\x00" + copySection, someCopy},
-		"copy within an unknown":   {"\x80\x63\x09" + copySection, announce.Copy{}},
+		"copy within an unknown":   {"\x80\x63\x09" + copySection, Copy{}},
 		"longer body":              {"\x80\x01\x09" + copySection[2:] + "\x01\x07", someCopy},
-		"shorter body":             {"\x80\x01\x06" + copySection[2:8], announce.Copy{}},
+		"shorter body":             {"\x80\x01\x06" + copySection[2:8], Copy{}},
 		"shorter body before":      {"\x80\x01\x01\xff" + copySection, someCopy},
-		"cut short":                {"\x80" + copySection[:8], announce.Copy{}},
+		"cut short":                {"\x80" + copySection[:8], Copy{}},
 		"only a kind after":        {"\x80" + copySection + "\x01", someCopy},
 		"incomplete after":         {"\x80" + copySection + "\x01\xff\x00", someCopy},
-		"copy within a cut one":    {"\x80\x63\xff" + copySection, announce.Copy{}},
+		"copy within a cut one":    {"\x80\x63\xff" + copySection, Copy{}},
 		"after the other trailers": {"\xe0\x00\x00\x00" + copySection, someCopy},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cd := codec(t, "orders", 3, key1)
-			got := Packet{Copy: announce.Copy{Flags: announce.CopyBorrow}} // left by the packet before
+			got := Packet{Copy: Copy{Flags: CopyBorrow}} // left by the packet before
 			if err := cd.Open(envelope(cd, append(fullPacket().append(nil), c.tail...)), &got); err != nil {
 				t.Fatal(err)
 			}

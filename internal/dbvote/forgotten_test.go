@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 func TestForgottenWritesAreNoticed(t *testing.T) {
@@ -18,18 +17,18 @@ func TestForgottenWritesAreNoticed(t *testing.T) {
 	}
 	alone := func(a, b *machine) { takesOver(a, b) }
 	for name, tt := range map[string]struct {
-		word    announce.CopyFlags // of the writes that the replica lacks
+		word    heartbeat.CopyFlags // of the writes that the replica lacks
 		forgets bool
 		then    func(a, b *machine)
 		want    Forgetting
 	}{
-		"a restart": {announce.CopyBorrow, false, alone, Forgetting{}},
+		"a restart": {heartbeat.CopyBorrow, false, alone, Forgetting{}},
 		"renewals":  {0, true, alone, Forgetting{Times: 1}},
-		"a loan":    {announce.CopyBorrow, true, alone, Forgetting{Times: 1, Takeovers: 1}},
+		"a loan":    {heartbeat.CopyBorrow, true, alone, Forgetting{Times: 1, Takeovers: 1}},
 		"a loan, but the borrower is back": {
-			announce.CopyBorrow, true, func(a, b *machine) { takesOver(a, b, a.id) }, Forgetting{Times: 1},
+			heartbeat.CopyBorrow, true, func(a, b *machine) { takesOver(a, b, a.id) }, Forgetting{Times: 1},
 		},
-		"a loan, but the master goes on": {announce.CopyBorrow, true, func(a, b *machine) {
+		"a loan, but the master goes on": {heartbeat.CopyBorrow, true, func(a, b *machine) {
 			for range 2 {
 				a.sends(1, true, b.id)
 				a.passes(6 * time.Second)

@@ -17,7 +17,7 @@ func (m *machine) self() announce.Machine {
 }
 
 // renews has a master send a heartbeat with that word on the loan, and returns the witness's answer.
-func (m *machine) renews(epoch uint64, word announce.CopyFlags, peer *machine) *heartbeat.Packet {
+func (m *machine) renews(epoch uint64, word heartbeat.CopyFlags, peer *machine) *heartbeat.Packet {
 	m.t.Helper()
 	m.now += time.Second
 	m.word = word
@@ -35,9 +35,9 @@ func TestLoan(t *testing.T) {
 	if said := a.renews(1, 0, b); !said.Copy.Sole.IsZero() || strings.Contains(at.Value, "sole") {
 		t.Fatalf("without a loan the witness says %+v, and stores %s", said.Copy, at.Value)
 	}
-	lent := announce.Copy{Flags: announce.CopyCommits | announce.CopyNone | announce.CopyIntact, Sole: a.self()}
-	const borrow = announce.CopyBorrow
-	for i, word := range []announce.CopyFlags{borrow, borrow, borrow, 0, 0} {
+	lent := heartbeat.Copy{Flags: heartbeat.CopyCommits | heartbeat.CopyNone | heartbeat.CopyIntact, Sole: a.self()}
+	const borrow = heartbeat.CopyBorrow
+	for i, word := range []heartbeat.CopyFlags{borrow, borrow, borrow, 0, 0} {
 		before := at.Value
 		said := a.renews(1, word, b)
 		if said.Copy != lent || !said.Traits.Has(announce.TraitSections) {
@@ -48,10 +48,10 @@ func TestLoan(t *testing.T) {
 			t.Errorf("after the word %b the register went from %s to %s", word, before, at.Value)
 		}
 	}
-	if said := a.renews(1, announce.CopyReturn, b); !said.Copy.Sole.IsZero() {
+	if said := a.renews(1, heartbeat.CopyReturn, b); !said.Copy.Sole.IsZero() {
 		t.Errorf("after the return the witness says %+v", said.Copy)
 	}
-	a.renews(1, announce.CopyReturn, b)
+	a.renews(1, heartbeat.CopyReturn, b)
 	if r := parse(at.Value); r.Sole != nil || r.Quiet == 0 {
 		t.Errorf("after the return the register is %s", at.Value)
 	}
@@ -61,15 +61,15 @@ func TestLoan(t *testing.T) {
 func TestLateReturn(t *testing.T) {
 	at, a, b := keeping(t)
 	for range 3 {
-		a.renews(1, announce.CopyBorrow, b)
+		a.renews(1, heartbeat.CopyBorrow, b)
 	}
 
-	a.word = announce.CopyReturn
+	a.word = heartbeat.CopyReturn
 	a.sends(1, true, b.id)
 	late := a.call()
 	a.v.Answered(a.now, late, witness.State{}, context.DeadlineExceeded)
 
-	a.renews(1, announce.CopyBorrow, b)
+	a.renews(1, heartbeat.CopyBorrow, b)
 	a.does(late)
 	if got := parse(at.Value).borrower(); got != a.self() {
 		t.Errorf("after the late write the borrower is %v, want %v", got, a.self())
@@ -79,7 +79,7 @@ func TestLateReturn(t *testing.T) {
 // A write that did not reach the database does not count as a loan.
 func TestLoanThatWasNotStored(t *testing.T) {
 	at, a, b := keeping(t)
-	a.word = announce.CopyBorrow
+	a.word = heartbeat.CopyBorrow
 	a.sends(1, true, b.id)
 	if said := a.v.Answered(a.now, a.call(), *at, nil); said != nil && !said.Copy.Sole.IsZero() {
 		t.Errorf("the witness says %+v, and stores %s", said.Copy, at.Value)
@@ -89,7 +89,7 @@ func TestLoanThatWasNotStored(t *testing.T) {
 // The loan outlasts its borrower. The next master learns of it with its vote, and can take it over.
 func TestLoanOutlastsTheTerm(t *testing.T) {
 	_, a, b := keeping(t)
-	a.renews(1, announce.CopyBorrow, b)
+	a.renews(1, heartbeat.CopyBorrow, b)
 	b.sends(0, false)
 	b.passes(10 * time.Second)
 	b.sends(2, false)
@@ -99,7 +99,7 @@ func TestLoanOutlastsTheTerm(t *testing.T) {
 	if said := b.renews(2, 0, a); said.Copy.Sole != a.self() {
 		t.Errorf("the new master is told %+v", said.Copy)
 	}
-	if said := b.renews(2, announce.CopyBorrow, a); said.Copy.Sole != b.self() {
+	if said := b.renews(2, heartbeat.CopyBorrow, a); said.Copy.Sole != b.self() {
 		t.Errorf("after it has borrowed the vote it is told %+v", said.Copy)
 	}
 }

@@ -86,7 +86,7 @@ type sentHeartbeat struct {
 	voters      announce.Voters       // the list of voters that the sender has stored
 	// machine is the sender's id and mark. The database stores them while the sender commits cache records alone.
 	machine  announce.Machine
-	copy     announce.CopyFlags   // says whether the sender borrows or returns the witness's vote
+	copy     heartbeat.CopyFlags  // says whether the sender borrows or returns the witness's vote
 	votes    int                  // how many votes the sender has; 0 until they begin to count after its start
 	votesFor heartbeat.InstanceID // the instance to which the sender has promised its votes
 }

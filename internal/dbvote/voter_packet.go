@@ -39,7 +39,7 @@ func (v *Voter) packet() *heartbeat.Packet {
 
 	// The witness's vote does not count before the witness is in the list of voters.
 	p.Flags.Set(!v.voteCounts(), heartbeat.FlagEmbargo)
-	p.Copy.Flags = announce.CopyCommits | announce.CopyNone | announce.CopyIntact
+	p.Copy.Flags = heartbeat.CopyCommits | heartbeat.CopyNone | heartbeat.CopyIntact
 	p.Copy.Sole = v.reg.borrower()
 	p.MaxEpoch = v.reg.SoleEpoch
 

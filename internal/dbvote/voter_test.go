@@ -22,8 +22,8 @@ type machine struct {
 	now time.Duration
 	seq uint64
 
-	voters announce.Voters    // as it has them stored
-	word   announce.CopyFlags // what its packets say about a loan
+	voters announce.Voters     // as it has them stored
+	word   heartbeat.CopyFlags // what its packets say about a loan
 }
 
 func newMachine(t *testing.T, name byte, at *witness.State, register string) *machine {

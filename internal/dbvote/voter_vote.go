@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
 // requestVote returns the request that gets or renews the witness's vote for the latest heartbeat, and records it as
@@ -97,10 +97,10 @@ func (v *Voter) voteRegister(now time.Duration) (r register, ok bool) {
 
 	// Store that the master commits cache records alone with the witness's vote, or that it has stopped doing so.
 	switch {
-	case s.copy.Has(announce.CopyBorrow):
+	case s.copy.Has(heartbeat.CopyBorrow):
 		r.Sole, _ = binary.Append(nil, binary.BigEndian, s.machine) // cannot fail, because the size is fixed
 		r.SoleEpoch = s.term
-	case s.copy.Has(announce.CopyReturn):
+	case s.copy.Has(heartbeat.CopyReturn):
 		r.Sole = nil
 		r.SoleEpoch = 0
 	}

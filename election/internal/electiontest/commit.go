@@ -6,7 +6,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // This file is the cache's part of a commit by a quorum (PROTOCOL.md §6.9): the disk, which loses what was not
@@ -16,7 +15,7 @@ import (
 type volume struct {
 	log     wlog
 	voucher voucher
-	relied  bool // see announce.CopyRelied
+	relied  bool // see heartbeat.CopyRelied
 }
 
 // voucher says why the log on a disk is intact.
@@ -106,12 +105,12 @@ func (n *node) counted() uint64 {
 	return 0
 }
 
-func (n *node) copyFlags() (f announce.CopyFlags) {
+func (n *node) copyFlags() (f heartbeat.CopyFlags) {
 	if n.commits() {
-		f.Set(n.c.intact, announce.CopyIntact)
-		f.Set(n.durable(), announce.CopyDurable)
-		f.Set(n.spec.NoCopy, announce.CopyNone)
-		f.Set(n.kept.relied, announce.CopyRelied)
+		f.Set(n.c.intact, heartbeat.CopyIntact)
+		f.Set(n.durable(), heartbeat.CopyDurable)
+		f.Set(n.spec.NoCopy, heartbeat.CopyNone)
+		f.Set(n.kept.relied, heartbeat.CopyRelied)
 	}
 	return f
 }

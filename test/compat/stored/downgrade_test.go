@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
@@ -36,7 +36,7 @@ func TestOutdatedIntactFileIsNotTrusted(t *testing.T) {
 
 	heard := wire.Heard()
 	flags := heard[slices.IndexFunc(heard, hasCopy)].Packet.Copy.Flags
-	if flags.Has(announce.CopyIntact) || flags.Has(announce.CopyDurable) {
+	if flags.Has(heartbeat.CopyIntact) || flags.Has(heartbeat.CopyDurable) {
 		t.Errorf("the copy has the flags %v, want it neither intact nor durable", flags)
 	}
 	if exists(intact) {
