@@ -23,3 +23,18 @@ func TestConfigLinksFewModules(t *testing.T) {
 		t.Errorf("package config links the modules %q, want at most two", modules)
 	}
 }
+
+// A program with workflows only calls an instance, so it must not link the parts of one.
+func TestFlowLinksNoService(t *testing.T) {
+	out, err := exec.Command("go", "list", "-deps", module+"/flow").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for dependency := range strings.FieldsSeq(string(out)) {
+		dir, isOurs := strings.CutPrefix(dependency, module+"/")
+		if isOurs && dir != "flow" && groupOf(dir) != len(groups)-1 {
+			t.Errorf("package flow links %s, want only packages of the lowest group", dir)
+		}
+	}
+}
