@@ -2,6 +2,8 @@
 package promtext
 
 import (
+	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -28,6 +30,9 @@ func (m *Metrics) Gauge(name, help string) { m.family(name, help, "gauge") }
 // Counter begins a family of metrics whose values only grow while the instance runs. name ends in _total.
 func (m *Metrics) Counter(name, help string) { m.family(name, help, "counter") }
 
+// Histogram begins a family of histograms. name ends with the unit of the observed values.
+func (m *Metrics) Histogram(name, help string) { m.family(name, help, "histogram") }
+
 func (m *Metrics) family(name, help, kind string) {
 	m.name = metricsPrefix + name
 	help = strings.NewReplacer(`\`, `\\`, "\n", `\n`).Replace(help)
@@ -36,8 +41,35 @@ func (m *Metrics) family(name, help, kind string) {
 
 // Value adds a sample to the current family. labels contains alternating names and values. No two samples of
 // a family may have the same labels.
-func (m *Metrics) Value(v float64, labels ...string) {
-	m.text = append(m.text, m.name...)
+func (m *Metrics) Value(v float64, labels ...string) { m.sample("", formatFloat(v), labels) }
+
+// Count is like [Metrics.Value] for a whole number, which it writes with all its digits.
+func (m *Metrics) Count(n uint64, labels ...string) { m.sample("", strconv.FormatUint(n, 10), labels) }
+
+// Buckets adds a histogram to the current family. counts has the number of observed values in each bucket, and sum is
+// their total. bounds has the upper bound of each bucket but the last, which has none.
+func (m *Metrics) Buckets(bounds []float64, counts []uint64, sum float64, labels ...string) {
+	var total uint64
+	for i, n := range counts {
+		bound := math.Inf(1)
+		if i < len(bounds) {
+			bound = bounds[i]
+		}
+
+		total += n
+		m.sample("_bucket", strconv.FormatUint(total, 10), append(slices.Clip(labels), "le", formatFloat(bound)))
+	}
+
+	m.sample("_sum", formatFloat(sum), labels)
+	m.sample("_count", strconv.FormatUint(total, 10), labels)
+}
+
+// formatFloat writes infinity and NaN as the format requires.
+func formatFloat(v float64) string { return strconv.FormatFloat(v, 'g', -1, 64) }
+
+// sample adds one line, whose name is that of the current family with the suffix.
+func (m *Metrics) sample(suffix, number string, labels []string) {
+	m.text = append(m.text, m.name+suffix...)
 	for i := 0; i+1 < len(labels); i += 2 {
 		separator := ","
 		if i == 0 {
@@ -50,10 +82,7 @@ func (m *Metrics) Value(v float64, labels ...string) {
 		m.text = append(m.text, '}')
 	}
 
-	// AppendFloat writes infinity and NaN as the format requires.
-	m.text = append(m.text, ' ')
-	m.text = strconv.AppendFloat(m.text, v, 'g', -1, 64)
-	m.text = append(m.text, '\n')
+	m.text = append(m.text, " "+number+"\n"...)
 }
 
 // Flag adds a sample to the current family, with the value 1 if on is true, and 0 otherwise.

@@ -34,3 +34,26 @@ more 1
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
+
+func TestBucketsAreCumulativeAndCountsKeepTheirDigits(t *testing.T) {
+	var m Metrics
+	m.Histogram("wait_seconds", "Waits.")
+	m.Buckets([]float64{0.00001, 5}, []uint64{1, 0, 2_000_000}, 1.5, "step", "a")
+	m.Counter("waits_total", "Waits.")
+	m.Count(2_000_001)
+
+	const want = `# HELP interlok_ha_wait_seconds Waits.
+# TYPE interlok_ha_wait_seconds histogram
+interlok_ha_wait_seconds_bucket{step="a",le="1e-05"} 1
+interlok_ha_wait_seconds_bucket{step="a",le="5"} 1
+interlok_ha_wait_seconds_bucket{step="a",le="+Inf"} 2000001
+interlok_ha_wait_seconds_sum{step="a"} 1.5
+interlok_ha_wait_seconds_count{step="a"} 2000001
+# HELP interlok_ha_waits_total Waits.
+# TYPE interlok_ha_waits_total counter
+interlok_ha_waits_total 2000001
+`
+	if got := m.String(); got != want {
+		t.Errorf("the text is\n%s\nwant\n%s", got, want)
+	}
+}

@@ -1,16 +1,14 @@
 package metrics
 
 import (
-	"bytes"
 	"cmp"
-	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/promtext"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -141,57 +139,36 @@ func (p *Plugin) Rows() (rows []Row, lost uint64) {
 	return rows, p.lost
 }
 
-// Names of the metrics that WriteTo writes.
-const (
-	stepsTotal  = "interlok_ha_steps_total"
-	stepSeconds = "interlok_ha_step_seconds"
-	lostTotal   = "interlok_ha_step_events_lost_total"
-)
-
-var escape = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
-
 // WriteTo writes the counters in Prometheus' text format.
 func (p *Plugin) WriteTo(w io.Writer) (int64, error) {
 	rows, lost := p.Rows()
-	var b bytes.Buffer
+	var m promtext.Metrics
 
-	fmt.Fprintf(&b, "# HELP %s Steps that ended.\n# TYPE %[1]s counter\n", stepsTotal)
-	for i := range rows {
-		r := &rows[i]
+	m.Counter("steps_total", "Steps that ended.")
+	for _, r := range rows {
 		for phase := profiler.Completed; phase <= profiler.Exited; phase++ {
 			// A zero is written too, because Prometheus sees no increase in the first sample of a series.
-			fmt.Fprintf(&b, "%s{%s,phase=\"%v\"} %d\n", stepsTotal, r.labels(), phase, r.Ended[phase])
+			m.Count(r.Ended[phase], append(r.labels(), "phase", phase.String())...)
 		}
 	}
 
-	fmt.Fprintf(&b, "# HELP %s How long steps took.\n# TYPE %[1]s histogram\n", stepSeconds)
-	for i := range rows {
-		r := &rows[i]
-		sum := uint64(0)
-		for c, n := range r.Classes {
-			sum += n
-			le := "+Inf"
-			if c < len(bounds) {
-				le = seconds(bounds[c])
-			}
-			fmt.Fprintf(&b, "%s_bucket{%s,le=\"%s\"} %d\n", stepSeconds, r.labels(), le, sum)
-		}
-		fmt.Fprintf(&b, "%s_sum{%s} %s\n%[1]s_count{%[2]s} %[4]d\n", stepSeconds, r.labels(), seconds(r.Took), sum)
+	var seconds []float64
+	for _, bound := range bounds {
+		seconds = append(seconds, bound.Seconds())
+	}
+	m.Histogram("step_seconds", "How long steps took.")
+	for _, r := range rows {
+		m.Buckets(seconds, r.Classes[:], r.Took.Seconds(), r.labels()...)
 	}
 
-	fmt.Fprintf(&b, "# HELP %s Events of steps that were dropped.\n# TYPE %[1]s counter\n", lostTotal)
-	fmt.Fprintf(&b, "%s %d\n", lostTotal, lost)
-	return b.WriteTo(w)
+	m.Counter("step_events_lost_total", "Events of steps that were dropped.")
+	m.Count(lost)
+
+	n, err := io.WriteString(w, m.String())
+	return int64(n), err
 }
 
-// labels returns the Prometheus labels that identify the row's step.
-func (r *Row) labels() string {
-	kind := strings.ToLower(r.Kind.String())
-	return fmt.Sprintf(`kind="%s",step="%s",instance="%s"`, kind, labelValue(r.Name), labelValue(r.Instance))
+// labels returns the names and values of the Prometheus labels that identify the row's step.
+func (r *Row) labels() []string {
+	return []string{"kind", strings.ToLower(r.Kind.String()), "step", r.Name, "instance", r.Instance}
 }
-
-func labelValue(text string) string {
-	return escape.Replace(strings.ToValidUTF8(text, "\ufffd"))
-}
-
-func seconds(d time.Duration) string { return strconv.FormatFloat(d.Seconds(), 'g', -1, 64) }
