@@ -829,7 +829,8 @@ func TestOpenAPIAnswers(t *testing.T) {
 				if w.Code != try.want {
 					t.Errorf("%s: %d, want %d: %s", name, w.Code, try.want, w.Body)
 				}
-				responses := doc["paths"].(object)[op.path].(object)[strings.ToLower(method)].(object)["responses"].(object)
+				methods := doc["paths"].(object)[op.path].(object)
+				responses := methods[strings.ToLower(method)].(object)["responses"].(object)
 				answer, ok := responses[fmt.Sprint(w.Code)].(object)
 				if !ok {
 					answer = responses["default"].(object)
@@ -879,7 +880,9 @@ func TestOpenAPIAnswers(t *testing.T) {
 func fullNode() *fakeNode {
 	n := newFakeNode()
 	yes := true
-	n.status.Instance.PID, n.status.Instance.Version, n.status.Instance.MaintenanceUntil = 1, "v", &n.status.Instance.Since
+	n.status.Instance.PID = 1
+	n.status.Instance.Version = "v"
+	n.status.Instance.MaintenanceUntil = &n.status.Instance.Since
 	n.status.Peers[0].State, n.status.Peers[0].Candidate = admin.StateSlave, &yes
 	n.status.Workload = &admin.Workload{Command: []string{"./orders"}, State: "running", PID: 2}
 	n.status.Packets = &admin.Packets{Sent: 1, Dropped: map[string]uint64{"own": 1}}
