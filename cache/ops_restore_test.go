@@ -57,7 +57,7 @@ func TestBackupReaderDoesNotBlameTheFileForAFailedRead(t *testing.T) {
 func TestFailedRestoreLeavesNoCopy(t *testing.T) {
 	entry := snapshotEntryBytes(1, recordOfPut("k", "v"))
 	whole := slices.Concat(partsOfBackup(BackupHeader{}, entry)...)
-	huge := slices.Concat(partsOfBackup(BackupHeader{memory: 1 << 40}, entry)...)
+	huge := slices.Concat(partsOfBackup(BackupHeader{Memory: 1 << 40}, entry)...)
 	for name, c := range map[string]struct {
 		file    []byte
 		blocked string // A directory takes the place of this file.

@@ -83,7 +83,7 @@ func (m *Message) doneBy() []string {
 
 // wasBegunAgain reports whether the last attempt began although the record said that its workflow was done.
 func (m *Message) wasBegunAgain() bool {
-	return m.redone || slices.Contains(m.DoneBy, m.Workflow)
+	return m.Redone || slices.Contains(m.DoneBy, m.Workflow)
 }
 
 // missingCompletions returns the workflows that have completed the message according to other, but not according to m.

@@ -12,7 +12,7 @@ func TestMergeKeepsCompletionsOfBothSides(t *testing.T) {
 	}
 	done, open, failed := record(Done, "ship"), record(InFlight, "ship"), record(Failed, "ship")
 	again, stamped, restamped := record(InFlight, "ship"), record(Done, "ship"), record(InFlight, "ship")
-	again.redone = true
+	again.Redone = true
 	stamped.Stamp, restamped.Stamp = "1", "2"
 	afterSettling := record(InFlight, "ship")
 	afterSettling.Attempts = 2

@@ -18,7 +18,7 @@ import (
 var full = Message{
 	ID: "m-1", Workflow: "orders", Step: "validate", State: Failed, Attempts: 300,
 	Started: 1_795_000_000_000, Updated: 1_795_000_000_250, Error: "no stock", Payload: []byte{0, 1, 2},
-	Epoch: 3, begun: 300, Instance: "a", Steps: []Step{
+	Epoch: 3, Begun: 300, Instance: "a", Steps: []Step{
 		{Name: "publish", Kind: profiler.Producer, Phase: profiler.Completed, Order: 4, Attempt: 299},
 		{Name: "p", Kind: profiler.Producer, Phase: profiler.Started, Order: 200, Attempt: 300},
 	},
@@ -68,9 +68,9 @@ func TestExtremes(t *testing.T) {
 		{State: InFlight, ID: strings.Repeat("i", MaxName), Error: strings.Repeat("e", maxError),
 			Payload: make([]byte, 1<<20)},
 		{State: InFlight, ID: "\x00\xff\n"},
-		{State: InFlight, Epoch: math.MaxUint64, begun: math.MaxUint64,
+		{State: InFlight, Epoch: math.MaxUint64, Begun: math.MaxUint64,
 			Steps: slices.Repeat([]Step{{Order: math.MaxUint32, Attempt: math.MaxUint32}}, MaxSteps)},
-		{State: InFlight, begun: 1},
+		{State: InFlight, Begun: 1},
 	} {
 		b, err := m.MarshalBinary()
 		if err != nil {
@@ -91,7 +91,7 @@ func TestCutShort(t *testing.T) {
 	}
 
 	old := full
-	old.Epoch, old.begun, old.Steps, old.Instance = 0, 0, nil, ""
+	old.Epoch, old.Begun, old.Steps, old.Instance = 0, 0, nil, ""
 	short, err := old.MarshalBinary()
 	if err != nil {
 		t.Fatal(err)
@@ -278,7 +278,7 @@ func TestNotesFollowTheFieldsOfEarlierReleases(t *testing.T) {
 	if got, err := Unmarshal(old); err != nil || !reflect.DeepEqual(got, m) {
 		t.Errorf("without notes: %+v, %v", got, err)
 	}
-	m.Stamp, m.Repeats, m.redone, m.Repeated = "17", true, true, []string{"ship"}
+	m.Stamp, m.Repeats, m.Redone, m.Repeated = "17", true, true, []string{"ship"}
 	b, err := m.MarshalBinary()
 	if want := append(old, "\x03\x01\x04ship\x04\x03\x0217"...); err != nil || !bytes.Equal(b, want) {
 		t.Fatalf("got %q, %v, want %q", b, err, want)

@@ -44,7 +44,7 @@ func TestReportedMessageHasTheFormOf0130(t *testing.T) {
 	got, _ := b.Get("o-1")
 	want := Message{
 		ID: "o-1", Workflow: "orders", Step: "ship", State: InFlight, Attempts: 1, Epoch: 1,
-		Started: got.Started, Updated: got.Updated, begun: got.begun,
+		Started: got.Started, Updated: got.Updated, Begun: got.Begun,
 		Payload: []byte("spoon"), Stamp: "17", Repeats: true, Digests: []string{"d"}, Parcels: []string{"p-1", "p-2"},
 		Steps: []Step{
 			{"ship", profiler.Producer, profiler.Completed, 2, 1},
@@ -72,7 +72,7 @@ func TestNextAttemptKeepsWhatIsStored(t *testing.T) {
 	stored := Message{
 		ID: "o-1", Workflow: "mails", State: InFlight, Attempts: 2, Payload: []byte("spoon"), Stamp: "17",
 		Digests: []string{"d"}, DoneBy: []string{"audit"}, Repeated: []string{"mail"}, Parcels: []string{"p-1"},
-		Repeats: true, redone: true, stranded: true,
+		Repeats: true, Redone: true, stranded: true,
 		Steps: []Step{{"mail", profiler.Producer, profiler.Panicked, 5, 1}, {"pack", profiler.Service, 1, 6, 2}},
 	}
 	value, _ := stored.MarshalBinary()
@@ -83,7 +83,7 @@ func TestNextAttemptKeepsWhatIsStored(t *testing.T) {
 	want := stored
 	want.Workflow, want.Step, want.Attempts, want.doubtOf = "orders", "orders", 3, "mails"
 	want.Steps = []Step{{"mail", profiler.Producer, profiler.Failed, 2, 1}}
-	want.Started, want.Updated, want.Epoch, want.begun, want.story = got.Started, got.Updated, 1, got.begun, got.story
+	want.Started, want.Updated, want.Epoch, want.Begun, want.story = got.Started, got.Updated, 1, got.Begun, got.story
 	if !reflect.DeepEqual(got, want) || got.Delivered() {
 		t.Errorf("got\n%+v, want\n%+v", got, want)
 	}
