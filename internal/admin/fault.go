@@ -89,8 +89,8 @@ type Problem struct {
 	Mend string `json:"mend,omitempty"`
 	// Taken is the number of steps or lines in the request that were accepted before the error.
 	Taken *int `json:"taken,omitempty"`
-	// State is "in-flight" or "done", the state of the message, if Kind is "duplicate". It is "unsupported" if the
-	// instance does not know a path, a parameter or a field of the request.
+	// State is the message's state: "in-flight" or "done" if Kind is "duplicate", and "cancelled" if a cancel has
+	// refused a step. It is "unsupported" if the instance does not know a path, a parameter or a field of the request.
 	State string `json:"state,omitempty"`
 }
 

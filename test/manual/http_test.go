@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
 // The following types are the parts of an OpenAPI document that the page shows.
@@ -119,6 +121,7 @@ func TestReference(t *testing.T) {
 	for _, m := range kinds.FindAllStringSubmatch(read(t, "internal/admin/fault.go"), -1) {
 		page += Row(m[3], Code(m[1]), m[2])
 	}
+	page += Row("409", Code(flowapi.KindDiffers), "the run exists with another input")
 	page += "\n## Types\n\nFields in bold are required in a request, and always present in an answer.\n"
 	comments := fieldComments(t, "internal/admin")
 	for _, name := range []string{"Step", "Problem"} {

@@ -21,7 +21,7 @@ func (in *Inspector) cacheExportCmd() *cobra.Command {
 each line. Values that are not text are in base64. A slave prints its own copy.
 All entries are of one moment. To guard against losing the cluster, use backup.
 
-With --prefix, a selected run of a workflow is printed with its whole journal.`,
+With --prefix, a selected run of a workflow is printed with all its steps.`,
 		Example: `  interlok-ha cache export >cache.jsonl
   interlok-ha cache export --prefix stock/ >stock.jsonl`,
 	}, func(cmd *cobra.Command, c *adminclient.Client, _ string, s admin.CacheStats) error {
