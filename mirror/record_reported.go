@@ -22,7 +22,7 @@ func (m *Message) report() *ledger.Report {
 		Parcels:  m.Parcels,
 		PartOf:   m.PartOf,
 		DoubtOf:  m.doubtOf,
-		Redone:   m.redone,
+		Redone:   m.Redone,
 		Stranded: m.stranded,
 		Once:     m.once,
 	}
@@ -50,7 +50,7 @@ func (m *Message) setReport(r *ledger.Record) {
 	m.Parcels = p.Parcels
 	m.PartOf = p.PartOf
 	m.doubtOf = p.DoubtOf
-	m.redone = p.Redone
+	m.Redone = p.Redone
 	m.stranded = p.Stranded
 	m.once = p.Once
 	m.DoneBy = r.DoneBy
