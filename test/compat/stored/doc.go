@@ -5,6 +5,7 @@
 //	VERSION/NAME.txt       the settings of that cluster, what the release listed, and which calls its programs made
 //	VERSION/register.json  the register of a witness
 //	VERSION/token          a join token
+//	VERSION/key.machine    the record of the machine that has a cluster key
 //	VERSION/units          the files that `unit setup` has written for a timer
 //
 // The cluster "voters" has a quorum, and the work of the programs in testdata/shop. The cluster "pair" has no quorum,
@@ -17,14 +18,14 @@
 //
 //	SYSTEM_TESTS=1 go test ./test/compat/stored
 //
-// To record a release, run record.sh as root with its commit, and commit the new folder. If the release stores
-// something new, first add that to testdata/shop and to record_test.go. Never edit a recording or make it again,
-// because users have exactly such files.
+// To record a release, run record.sh as root with a commit that has its version and its final formats, and commit the
+// new folder before the release gets its tag. If the release stores something new, first add that to testdata/shop and
+// to record_test.go. Never edit the recording of a tagged release or make it again, because users have such files.
 //
 // The recordings grow old, so the tests must not depend on their age. The id of a message says what is expected of it:
 //
 //	done…      has ended before the recording.
-//	retried…   has failed permanently, and is finished by `messages retry`.
+//	retried…   has failed permanently or is set aside, and is finished by `messages retry`.
 //	misfit…    has received a signal of the wrong type, which `messages retry` skips.
 //	sleeping…  sleeps for decades.
 //	leftover…  has failed, and a master drops it from flight after a day. Its state is therefore not compared.

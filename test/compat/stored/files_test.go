@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/clone"
 	"github.com/interlok-ha/interlok-ha/internal/dbvote"
 	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
@@ -169,6 +170,27 @@ func TestTokensAreAccepted(t *testing.T) {
 	}
 }
 
+func TestKeysStayWithTheirMachines(t *testing.T) {
+	otherCards := []string{"00:00:5e:00:53:02"}
+	for _, path := range recordings(t, "key.machine") {
+		t.Run(releaseOf(path), func(t *testing.T) {
+			key := strings.TrimSuffix(path, ".machine")
+			for _, m := range []clone.Machine{
+				{Host: recordedMachine.Host, Cards: otherCards},
+				{Host: "renamed", Cards: recordedMachine.Cards},
+			} {
+				if err := m.Check(key); err != nil {
+					t.Errorf("the machine %v is refused: %v", m, err)
+				}
+			}
+
+			if m := (clone.Machine{Host: "clone", Cards: otherCards}); m.Check(key) == nil {
+				t.Errorf("the machine %v is accepted, want it refused", m)
+			}
+		})
+	}
+}
+
 func TestRecordingsNameNoMachine(t *testing.T) {
 	// These are the folders of record.sh, and those that are the same on each machine with the package. The last
 	// one is the beginning of an idempotency key.
@@ -204,8 +226,9 @@ func contentOf(path string) string {
 	return string(must(io.ReadAll(must(gzip.NewReader(bytes.NewReader(must(os.ReadFile(path))))))))
 }
 
-func TestOldestSupportedReleaseIsRecorded(t *testing.T) {
-	if _, err := os.Stat(filepath.Join("testdata", release.OldestVersion, "voters.txt")); err != nil {
-		t.Errorf("%v; run record.sh with the commit of %s", err, release.OldestVersion)
+// A release is recorded once its version is set, and before it gets its tag.
+func TestThisReleaseIsRecorded(t *testing.T) {
+	if _, err := os.Stat(filepath.Join("testdata", release.Version, "voters.txt")); err != nil {
+		t.Errorf("%v; run record.sh with a commit that has the version %s", err, release.Version)
 	}
 }

@@ -48,7 +48,7 @@ func finishWork(c *cluster, master string, r recording) {
 }
 
 // deliveries returns the messages that a source delivers again. Those are all that the shop has ever had, also the ones
-// that have ended, and that only the archive remembers.
+// that have ended, and that only the archive remembers. One run is started again too.
 func deliveries(all []message, r recording) []string {
 	names := map[string]bool{}
 	for _, call := range slices.Concat(r.of("ended"), r.of("open")) {
@@ -58,7 +58,8 @@ func deliveries(all []message, r recording) []string {
 
 	for _, m := range all {
 		names[m.name()] = true
-		if m.Run || m.Workflow == "imports" { // The shop has no handler for imports.
+		hasNoHandler := m.Workflow == "imports" || strings.HasSuffix(m.ID, " (parcel)")
+		if hasNoHandler || (m.Run && m.name() != "sales/done") {
 			delete(names, m.name())
 		}
 	}

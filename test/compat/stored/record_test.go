@@ -17,6 +17,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/internal/clone"
 	"github.com/interlok-ha/interlok-ha/internal/witnesstest"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/machine"
@@ -40,13 +41,20 @@ var timing = []string{"failover.delay=200", "failover.retries=10"}
 // timer is the timer whose drop-ins are recorded. No real machine has a unit of this name.
 const timer = "recorded-report.timer"
 
+// recordedMachine has the host name that record.sh sets, and an address that RFC 7042 reserves for documentation.
+var recordedMachine = clone.Machine{Host: "recorder", Cards: []string{"00:00:5e:00:53:01"}}
+
 // The work that the shops begin, as WORKFLOW/ID.
 var (
-	archivedWork = []string{"payments/done-p1", "payments/done-p2", "payments/done-p3", "payments/done-p4"}
-	goWork       = []string{
+	archivedWork = []string{
+		"counts/done", "visits/done-visit", "notices/done-notice",
+		"payments/done-p1", "payments/done-p2", "payments/done-p3", "payments/done-p4",
+	}
+	goWork = []string{
 		"orders/done-order", "orders/open-order", "orders/cancelled-order", "refusals/done-refusal",
 		"failures/leftover-failure", "doubts/done-doubt", "declines/done-decline", "gifts/open-gift",
 		"returns/done-return", "returns/open-return", "lists/open-list", "corrections/retried-list",
+		"quotes/open-quote", "labels/retried-label", "crates/retried-crate", "notices/done-late-notice",
 		"sales/done", "sales/open", "sales/open-café", "rebates/retried", "reminders/sleeping", "catalogues/open",
 		"baskets/open", "bundles/open", "invoices/open", "invoices/misfit", "queue/open-1", "queue/open-2",
 	}
@@ -63,6 +71,7 @@ func TestRecord(t *testing.T) {
 	t.Run("pair", recordPair)
 	t.Run("register", recordRegister)
 	t.Run("token", recordToken)
+	t.Run("machine", recordMachine)
 	t.Run("units", recordUnits)
 }
 
@@ -127,13 +136,18 @@ func (c *cluster) putEntries(master string) {
 	output(c.t, binary)
 }
 
-// reportMessages reports messages as the jar does. The open one is cut off in the producer "ship".
+// reportMessages reports messages as the jar does. The open one is cut off in the producer "ship". One parcel has
+// the id of a failed message, and so gets another key.
 func (c *cluster) reportMessages(master string) {
 	_, err := adminclient.New(c.Socket(master)).Report(c.t.Context(), time.Minute,
-		admin.Step{ID: "done-report", Kind: "workflow", Step: "orders", Phase: "started"},
-		admin.Step{ID: "done-report", Kind: "workflow", Step: "orders", Phase: "completed"},
 		admin.Step{ID: "failed-report", Kind: "workflow", Step: "imports", Phase: "started"},
 		admin.Step{ID: "failed-report", Kind: "workflow", Step: "imports", Phase: "failed", Error: "no such item"},
+		admin.Step{ID: "done-report", Kind: "workflow", Step: "orders", Phase: "started"},
+		admin.Step{
+			ID: "done-report", Kind: "producer", Step: "ship", Phase: "started", Fence: true, Parcel: "failed-report",
+		},
+		admin.Step{ID: "done-report", Kind: "producer", Step: "ship", Phase: "completed"},
+		admin.Step{ID: "done-report", Kind: "workflow", Step: "orders", Phase: "completed"},
 		admin.Step{ID: "open-report", Kind: "workflow", Step: "orders", Phase: "started"},
 		admin.Step{ID: "open-report", Kind: "producer", Step: "ship", Phase: "started", Fence: true})
 	if err != nil {
@@ -202,9 +216,9 @@ func recordPair(t *testing.T) {
 	})
 	c.makeMaster("a")
 
-	// The next master misses an entry, which thereby diverges.
+	// The next master misses some changes, which thereby diverge.
 	c.stop("b")
-	c.do("a", "cache", "put", "--in-flight", "missed", "begun")
+	c.makeDivergingChanges("a")
 	c.stop("a")
 	c.startCommand("b", ignoresStop)
 	c.awaitSync()
@@ -212,12 +226,29 @@ func recordPair(t *testing.T) {
 	c.startCommand("a", ignoresStop)
 	c.awaitSync()
 	lab.Wait(t, "a diverged entry", patience, func() bool { return len(c.entries("b", "&orphans=true")) > 0 })
+	c.awaitRest("b")
 
 	// The last stop interrupts a delivery.
 	c.openShop("b", c.shop, "begin", "polls/leftover-interrupted")
 	l := c.listAll("b")
 	c.stop("a", "b")
 	c.save("pair", l)
+}
+
+// makeDivergingChanges makes each kind of change that the next master has to settle. That master writes "later" too.
+func (c *cluster) makeDivergingChanges(master string) {
+	c.do(master, "cache", "put", "--in-flight", "missed", "begun")
+	c.do(master, "cache", "put", "applied", "written")
+	c.do(master, "cache", "put", "later", "conflicting")
+	c.do(master, "cache", "rm", "stock/kettle")
+	c.do(master, "cache", "put", "job", "ended")
+
+	_, err := adminclient.New(c.Socket(master)).Report(c.t.Context(), time.Minute,
+		admin.Step{ID: "done-missed", Kind: "workflow", Step: "imports", Phase: "started"},
+		admin.Step{ID: "done-missed", Kind: "workflow", Step: "imports", Phase: "completed"})
+	if err != nil {
+		c.t.Fatal(err)
+	}
 }
 
 // listAll returns the listing of a recording.
@@ -277,6 +308,21 @@ func recordToken(t *testing.T) {
 	printed := output(t, exec.Command(recordedPrograms.instance, "init", "--dir", t.TempDir(), "--cluster", "shop",
 		"--peers", "192.0.2.1,192.0.2.2,192.0.2.3", "--", "/bin/true"))
 	write("token", regexp.MustCompile(`ilha\d+-[\w-]+`).FindString(printed)+"\n")
+}
+
+// recordMachine records the file that says to which machine a cluster key belongs. Only a machine with a network card
+// gets one, and record.sh has put an empty folder in place of the cards.
+func recordMachine(t *testing.T) {
+	const card = "/sys/class/net/eth0"
+	check(os.MkdirAll(filepath.Join(card, "device"), 0o755))
+	check(os.WriteFile(filepath.Join(card, "address"), []byte(recordedMachine.Cards[0]+"\n"), 0o644))
+	t.Cleanup(func() { check(os.RemoveAll(card)) })
+
+	dir := t.TempDir()
+	output(t, exec.Command(recordedPrograms.instance, "init", "--dir", dir, "--cluster", "shop",
+		"--peers", "192.0.2.1,192.0.2.2,192.0.2.3", "--", "/bin/true"))
+	output(t, exec.Command(recordedPrograms.instance, "join", "--dir", dir))
+	write("key.machine", string(must(os.ReadFile(filepath.Join(dir, "key.machine")))))
 }
 
 // recordUnits records what `unit setup` writes for a timer, on a machine with systemd.

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"log"
 	"strconv"
 	"strings"
 	"time"
@@ -44,7 +45,13 @@ func define(
 	}, options...)
 
 	definitions = append(definitions, w)
-	starters[name] = func(ctx context.Context, id string) error { return w.Start(ctx, id, "kettle") }
+	starters[name] = func(ctx context.Context, id string) error {
+		// A repeated start has to succeed too, because it has the same input.
+		if err := w.Start(ctx, id, "kettle"); err != nil {
+			log.Fatal(err)
+		}
+		return nil
+	}
 	return w
 }
 
