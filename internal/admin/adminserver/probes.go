@@ -8,13 +8,19 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/promtext"
+	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
 //go:embed openapi.json
 var openAPIDocument []byte
 
-// openAPI sends the OpenAPI document of this API.
-func (a *api) openAPI(w http.ResponseWriter, _ *http.Request) (any, error) {
+// openAPI sends the OpenAPI document of this API. A program that announces a level is greeting the instance, and reads
+// only the header, so it gets an empty object.
+func (a *api) openAPI(w http.ResponseWriter, r *http.Request) (any, error) {
+	if r.Header.Get(report.LevelHeader) != "" {
+		return struct{}{}, nil
+	}
+
 	writeBytes(w, http.StatusOK, "application/json", openAPIDocument)
 	return nil, nil
 }

@@ -182,6 +182,17 @@ func TestInstanceRefusesOnlyProgramsThatAreSurelyTooOld(t *testing.T) {
 	}
 }
 
+func TestGreetingIsAnsweredWithoutTheDocument(t *testing.T) {
+	r := httptest.NewRequest(http.MethodGet, report.GreetingPath, nil)
+	admin.AnnounceRelease(r.Header)
+	w := httptest.NewRecorder()
+	newAPI(Config{Node: newFakeNode()}, nil).ServeHTTP(w, r)
+
+	if level := w.Header().Get(report.LevelHeader); level == "" || w.Body.String() != "{}\n" {
+		t.Errorf("the answer has the level %q and the body %.40q, want a level and an empty object", level, w.Body)
+	}
+}
+
 func TestPythonAndJavaHaveTheValuesOfPackageRelease(t *testing.T) {
 	for file, format := range map[string]string{
 		"python/src/interlok_ha/_version.py":                 "\n%s = %#v\n",
