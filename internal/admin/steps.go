@@ -64,6 +64,9 @@ type Step struct {
 	// Commit makes the end of a workflow wait until all reports so far are committed, even if the workflow has not
 	// published.
 	Commit bool `json:"commit,omitempty"`
+	// IsQueued says that the program has ended a workflow without waiting for the answer, so a commit would protect
+	// nothing. It is set from the request's header.
+	IsQueued bool `json:"-"`
 }
 
 // RawPayload returns the payload without encoding, or nil if there is none.

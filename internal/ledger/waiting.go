@@ -35,8 +35,6 @@ func (l *Ledger) endWait(a *Answer, err error) {
 }
 
 // ForgoCommit replaces [Session.Commit] for the end of a reported message, if its program does not wait for the answer.
-//
-// UPGRADE(0.13.0): Only the Go programs of that release do not wait.
 func (l *Ledger) ForgoCommit(a *Answer) { l.endWait(a, nil) }
 
 // ProducerWait returns for how long producers have waited for their commits without one of them being allowed to run.

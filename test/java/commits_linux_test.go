@@ -25,6 +25,10 @@ func runCommits(t *testing.T, dir, which string, accept func(admin.Step) string)
 		if r.URL.Path != "/v1/steps" {
 			return http.StatusOK, "{}"
 		}
+		if got := r.Header.Get("Interlok-Ends"); got != "queued" {
+			t.Errorf("the header Interlok-Ends is %q, want queued", got)
+		}
+
 		var steps []admin.Step
 		if err := json.Unmarshal([]byte(body), &steps); err != nil {
 			t.Errorf("decode the reports %s: %v", body, err)
@@ -64,21 +68,20 @@ func TestSourceIsAcknowledgedWithoutWaitingForACommit(t *testing.T) {
 			return ""
 		}
 
-		// The commit takes until the message is acknowledged, and then fails.
+		// The answer takes until the message is acknowledged.
 		deadline := time.Now().Add(5 * time.Second)
 		for !confirmedIn(journal(t, dir))[s.Step] {
 			if time.Now().After(deadline) {
-				t.Errorf("%s: the acknowledgement waits for the commit", s.Step)
+				t.Errorf("%s: the acknowledgement waits for the answer", s.Step)
 				return ""
 			}
 			time.Sleep(10 * time.Millisecond)
 		}
 
 		ends[s.Step]++
-		return "no-replica"
+		return ""
 	})
 
-	// An end that is sent again would hold up the reports behind it.
 	want := map[string]int{"on-return": 1, "by-callback": 1, "by-interceptor": 1, "failed": 1}
 	if !maps.Equal(ends, want) {
 		t.Errorf("reported ends = %v, want %v", ends, want)

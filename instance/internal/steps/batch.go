@@ -42,7 +42,8 @@ func (b *batch) recordNext(ctx context.Context) error {
 		}
 	}
 
-	c, err := b.tracker.record(st, !hasRun(b.list[b.recorded:]), b.answer)
+	isAwaited := !st.IsQueued && !hasRun(b.list[b.recorded:])
+	c, err := b.tracker.record(st, isAwaited, b.answer)
 	switch {
 	case err != nil:
 		return err

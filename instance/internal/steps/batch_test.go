@@ -36,6 +36,21 @@ func TestStartsOfOneRequestShareACommit(t *testing.T) {
 	})
 }
 
+func TestQueuedEndWaitsForNoCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.must("m1 workflow w started", "m1 producer p started")
+		r.must("m1 producer p completed")
+
+		r.commitErr = cache.ErrNoReplica
+		end := admin.Step{ID: "m1", Kind: admin.StepWorkflow, Step: "w", Phase: admin.StepCompleted, IsQueued: true}
+		if a, err := r.Report(t.Context(), []admin.Step{end}); err != nil || a.Taken != 1 {
+			t.Errorf("the end gives %+v and the error %v, want it taken", a, err)
+		}
+		r.wantRecord("m1", "done 1:")
+	})
+}
+
 func TestStartsAreNotTakenUntilTheyAreCommitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)

@@ -146,7 +146,7 @@ func (t *Tracker) endWorkflow(st *admin.Step, isAwaited bool) (*commit, error) {
 		return nil, err
 	}
 
-	// UPGRADE(0.13.0): A Go program of that release drops further reports while too many have no answer.
+	// A commit that nobody awaits would only delay the next producer's.
 	if !isAwaited && !st.Commit {
 		t.cfg.Ledger.ForgoCommit(&answer)
 		return nil, nil

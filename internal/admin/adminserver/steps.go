@@ -14,11 +14,18 @@ const (
 	maxSteps     = 1000    // steps in one request
 )
 
+// With this header a program declares that it acknowledges its messages without waiting for the answers to their ends.
+const (
+	endsHeader = "Interlok-Ends"
+	endsQueued = "queued"
+)
+
 // Steps records the steps that a workload reports over the API.
 type Steps interface {
 	// Report records steps in order. It waits for the commit of each producer's start, and of the end of each workflow
 	// that has published. A nil error therefore means that those producers may publish, and that those messages may be
-	// acknowledged. Report is safe for concurrent use, but the steps of one message must be reported in order.
+	// acknowledged. Report is safe for concurrent use, but the steps of one message must be reported in order. An end
+	// with IsQueued waits for no commit.
 	//
 	// If it fails, the first StepsAnswer.Taken steps are recorded, and the others have to be sent again. The error
 	// has one of these kinds:
@@ -50,6 +57,12 @@ func (a *api) report(w http.ResponseWriter, r *http.Request) (any, error) {
 	steps, err := parseSteps(b)
 	if err != nil {
 		return nil, err
+	}
+
+	if r.Header.Get(endsHeader) == endsQueued {
+		for i := range steps {
+			steps[i].IsQueued = steps[i].Kind == admin.StepWorkflow && steps[i].Phase != admin.StepStarted
+		}
 	}
 
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)

@@ -104,6 +104,20 @@ func TestSteps(t *testing.T) {
 	}
 }
 
+func TestHeaderMarksOnlyTheEndsOfWorkflowsAsQueued(t *testing.T) {
+	r := httptest.NewRequest("POST", "/v1/steps", strings.NewReader(`[
+		{"id":"m","kind":"workflow","step":"w","phase":"started"},
+		{"id":"m","kind":"producer","step":"p","phase":"started"},
+		{"id":"m","kind":"workflow","step":"w","phase":"completed"}]`))
+	r.Header.Set("Interlok-Ends", "queued")
+	f := new(fakeSteps)
+	newAPI(Config{Node: newFakeNode(), Steps: f}, nil).ServeHTTP(httptest.NewRecorder(), r)
+
+	if len(f.taken) != 3 || f.taken[0].IsQueued || f.taken[1].IsQueued || !f.taken[2].IsQueued {
+		t.Errorf("the steps are %+v, want three of which only the last is queued", f.taken)
+	}
+}
+
 // TestStepsRefused has bodies that make no sense: nothing of them is taken, and
 // the error names the place.
 func TestStepsRefused(t *testing.T) {

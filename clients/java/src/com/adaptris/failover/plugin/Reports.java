@@ -75,10 +75,6 @@ final class Reports {
       return kind.equals("workflow") && phase.equals("started");
     }
 
-    boolean endsRun() {
-      return kind.equals("workflow") && !startsRun();
-    }
-
     /** Returns the JSON object without its closing brace. */
     String fields() {
       return "{\"id\":" + Json.quote(run.id) + ",\"kind\":\"" + kind + "\",\"step\":" + Json.quote(step)
@@ -342,13 +338,7 @@ final class Reports {
         Instance.Answer a = Instance.post(body.append(']').toString());
 
         handled = a.status == 200 ? reports.size() : Math.min(a.taken(), reports.size());
-        if (handled == reports.size()) return a;
-
-        if (a.refused()) {
-          noteRefusal(reports.get(handled++), a);
-        } else if (a.uncommitted() && reports.get(handled).endsRun()) {
-          handled++; // It is recorded. Repeating it would only wait for the commit again, and hold up the queue.
-        }
+        if (handled < reports.size() && a.refused()) noteRefusal(reports.get(handled++), a);
         return a;
       } finally {
         release(handled);
