@@ -3,6 +3,8 @@
 package main
 
 import (
+	"context"
+
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/folder"
 )
@@ -15,3 +17,6 @@ var (
 )
 
 func folderOptions(dir string) folder.Options { return folder.Options{Dir: dir, Renamed: true} }
+
+// committed calls a wrapped workflow, which waits for the commit of its end.
+func committed(ctx context.Context, workflow func(context.Context) error) error { return workflow(ctx) }

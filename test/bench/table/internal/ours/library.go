@@ -111,7 +111,7 @@ func (l *library) wrapped(p *profiler.Profiler) func(id string, parcels int) err
 
 	return func(id string, parcels int) error {
 		o := &order{id: id, parcels: parcels}
-		err := handle(l.ctx, o)
+		err := committed(l.ctx, func(ctx context.Context) error { return handle(ctx, o) })
 		return turn.Want("shipments", o.shipped, parcels, err)
 	}
 }

@@ -1,4 +1,4 @@
-// Ours is the timed program in Go. It uses only what the manual shows, so that it compiles with the last release too.
+// Ours is the timed program in Go. It compiles with the last release too.
 //
 // With the argument "ha" it is an instance, and takes the flags of `interlok-ha run`. Otherwise it is the command of an
 // instance, and its argument is the path of the program interlok-ha.
