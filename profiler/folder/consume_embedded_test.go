@@ -1,4 +1,4 @@
-package consumer
+package folder
 
 import (
 	"strings"
@@ -7,14 +7,16 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/ha"
 	"github.com/interlok-ha/interlok-ha/ha/hatest"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/consumer"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
+// This test is not in package consumer, because the modules that import it would get the cache into their go.sum.
 func TestEmbeddedConsumerOpensOnlyDuringATerm(t *testing.T) {
 	system.MostlyWaits(t)
 	c := hatest.New(t, 2, ha.Config{Lease: 2 * time.Second}, nil)
 	open := func(i *hatest.Instance) error {
-		_, err := Open(t.Context(), "test", i.Profiler().Workflow("orders"))
+		_, err := consumer.Open(t.Context(), "test", i.Profiler().Workflow("orders"))
 		return err
 	}
 	wantRefusal := func(i *hatest.Instance) {
