@@ -28,7 +28,7 @@ const ruleHolds = "return m.cfg.Off&r == 0 }"
 var guards = []mutant{
 	{
 		"a master that hears from nobody works on", "election/machine.go",
-		ruleHolds, "return m.cfg.Off&r == 0 && r != RuleGuard }",
+		ruleHolds, "return m.cfg.Off&r == 0 && r != rule.Guard }",
 		"three: cut-off", "one",
 	},
 	{
@@ -38,7 +38,7 @@ var guards = []mutant{
 	},
 	{
 		"two masters do not give way", "election/machine.go",
-		ruleHolds, "return m.cfg.Off&r == 0 && r != RuleYield && r != RuleMute }",
+		ruleHolds, "return m.cfg.Off&r == 0 && r != rule.Yield && r != rule.Mute }",
 		"no-quorum: mute", "honest",
 	},
 	{
@@ -53,7 +53,7 @@ var guards = []mutant{
 	},
 	{
 		"voters elect whoever asks, and nobody says that the master lives", "election/machine.go",
-		ruleHolds, "return m.cfg.Off&r == 0 && r&(RulePromise|RuleObject|RuleRelay) == 0 }",
+		ruleHolds, "return m.cfg.Off&r == 0 && r&(rule.Promise|rule.Object|rule.Relay) == 0 }",
 		"three: cut-link", "one",
 	},
 	{
