@@ -5,7 +5,7 @@
 // [Master], which ha.Config.Work receives. The rest is what the command interlok-ha and the packages ha and node are
 // built on. Package node has the same API with all database drivers for failover.witness; this one imports none.
 //
-// The logic is in other packages: election implements the protocol, config parses the settings, workload
-// starts and stops the command, and mirror tracks the messages in flight. The parts of an instance lie in the
-// folder internal; ARCHITECTURE.md lists them.
+// The logic is in other packages: election implements the protocol, config parses the settings, and mirror
+// tracks the messages in flight. The parts of an instance, such as those that run the command and serve the API, are
+// internal packages; ARCHITECTURE.md lists them.
 package instance

@@ -81,7 +81,7 @@ type Config struct {
 	Command []string
 	Work    func(ctx context.Context, m *Master) error
 	// Cgroup is a control group in which another program, such as Docker, runs processes for Command. Those
-	// processes are killed together with Command. See [workload.Cgroup].
+	// processes are killed together with Command. Only the program interlok-ha sets it.
 	Cgroup workload.Cgroup
 	// Units runs units of systemd while Command runs. Only the program interlok-ha sets it.
 	Units units.Driver

@@ -64,8 +64,8 @@ type Messages interface {
 }
 
 // Node is the instance that the API controls. Its methods must be safe for concurrent use. Operations such as
-// Switchover block until they are complete. They return errors of type [*Error], whose Kind determines the
-// HTTP status.
+// Switchover block until they are complete. They return errors of type [*admin.Error], whose Kind determines
+// the HTTP status.
 type Node interface {
 	// Status returns the current status. It does not wait for the network.
 	Status() admin.Status
