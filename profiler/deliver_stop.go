@@ -3,6 +3,8 @@ package profiler
 import (
 	"context"
 	"errors"
+	"runtime"
+	"strings"
 	"sync"
 	"time"
 
@@ -54,13 +56,30 @@ func (s *stopSignal) await(instance ledger.Caller) {
 // limit of deliveries for that message.
 func (a *attempt) delayRefusal(ctx context.Context) {
 	// The stop waits for a surrounding delivery or request, so a pause inside one would only delay the stop.
-	if ctx.Value(attemptKey{}) != nil || keylessOf(ctx) != nil {
+	if ctx.Value(attemptKey{}) != nil || keylessOf(ctx) != nil || isCalledByHandler() {
 		return
 	}
 
 	select {
 	case <-a.workflow.profiler.deliveries.stopSignal.watch(a.caller):
 	case <-ctx.Done():
+	}
+}
+
+// isCalledByHandler reports whether the calling goroutine runs a handler or an effect. The context cannot tell that if
+// the program does not pass it on, as with a package that takes none.
+func isCalledByHandler() bool {
+	var pcs [1024]uintptr
+	frames := runtime.CallersFrames(pcs[:runtime.Callers(0, pcs[:])])
+	for {
+		frame, more := frames.Next()
+		_, name, _ := strings.Cut(frame.Function, "interlok-ha/profiler.")
+		if name == "(*attempt).run" || name == "(*effect).run" {
+			return true
+		}
+		if !more {
+			return false
+		}
 	}
 }
 
