@@ -63,7 +63,7 @@ func (w *world) run(ctx context.Context, pace, latency time.Duration) {
 		for {
 			select {
 			case <-tick.C:
-				w.source.Make()
+				w.makeOrder()
 			case <-ctx.Done():
 				return
 			}
@@ -75,6 +75,17 @@ func (w *world) run(ctx context.Context, pace, latency time.Duration) {
 		Left:     w.left,
 		Wrote:    w.wrote,
 	})
+}
+
+// maxBacklog is the greatest number of orders that wait for their first delivery.
+const maxBacklog = 50
+
+// makeOrder adds an order, unless the backlog is full. A slow machine could not work off a longer backlog before the
+// demo's timeout, and the report would count the rest as lost.
+func (w *world) makeOrder() {
+	if made, delivered := w.source.Count(); made-delivered < maxBacklog {
+		w.source.Make()
+	}
 }
 
 // holdShipment withholds the sink's answer to the next shipment until the returned function is called.

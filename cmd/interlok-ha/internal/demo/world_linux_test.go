@@ -132,3 +132,25 @@ func TestWorldRefusesNoProcess(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestOrdersWaitForASlowMaster(t *testing.T) {
+	w := &world{source: shop.NewSource()}
+	offerOrders := func() (made int) {
+		for range 2 * maxBacklog {
+			w.makeOrder()
+		}
+		made, _ = w.source.Count()
+		return made
+	}
+
+	if made := offerOrders(); made != maxBacklog {
+		t.Fatalf("orders while no master works = %d, want %d", made, maxBacklog)
+	}
+
+	if _, _, err := w.source.Take(t.Context(), ""); err != nil {
+		t.Fatal(err)
+	}
+	if made := offerOrders(); made != maxBacklog+1 {
+		t.Errorf("orders after one delivery = %d, want %d", made, maxBacklog+1)
+	}
+}
