@@ -11,31 +11,22 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
-// Gap says which writes of a cache file a log lacks. A removal counts as a write.
-type Gap int
-
-// The results of [Cache.CompareDir].
-const (
-	NoGap      Gap = iota
-	GapInTerm      // the log has the term of the file's last write, but not that write
-	GapOfTerms     // the log lacks the whole term of the file's last write
-)
-
-// CompareDir reports whether the cache file in another directory has writes that this copy's log lacks. It also returns
-// the position of that file's last write. Writes of this log's last term never count as lacking, because its master
-// still has them.
+// CompareDir is called by the instance, and programs do not need it. It reports whether the cache file in another
+// directory has writes that this copy's log lacks. It also returns the position of that file's last write. Writes of
+// this log's last term never count as lacking, because its master still has them.
 //
 // There is no gap if dir has no file of this cluster, or one that ends before the first term that this log remembers.
 // A damaged file counts up to its first broken frame. The entries are not loaded, so the file can have any size.
-func (c *Cache) CompareDir(dir string) (Gap, Pos, error) {
+func (c *Cache) CompareDir(dir string) (cachetypes.Gap, Pos, error) {
 	file, err := os.Open(filepath.Join(dir, copyFileName))
 	if errors.Is(err, fs.ErrNotExist) {
-		return NoGap, Pos{}, nil
+		return cachetypes.NoGap, Pos{}, nil
 	}
 	if err != nil {
-		return NoGap, Pos{}, err
+		return cachetypes.NoGap, Pos{}, err
 	}
 
 	defer func() { _ = file.Close() }()
@@ -49,11 +40,11 @@ func (c *Cache) CompareDir(dir string) (Gap, Pos, error) {
 	written := Pos{term.term.Epoch, o.lastWrite}
 	switch {
 	case tooOldToCompare(own, o.history), o.lastWrite <= lastCommonRecord(own, o.lastRecord, o.history, o.lastRecord):
-		return NoGap, written, source.failure // The part that could not be read may have a gap.
+		return cachetypes.NoGap, written, source.failure // The part that could not be read may have a gap.
 	case slices.Contains(own, term):
-		return GapInTerm, written, nil
+		return cachetypes.GapInTerm, written, nil
 	}
-	return GapOfTerms, written, nil
+	return cachetypes.GapOfTerms, written, nil
 }
 
 // fileOutline has the terms and the last record numbers of a cache file, but none of its entries.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
 // CompareDir reports whether the file in a directory has writes that a cache's log lacks, and whether those belong to a
@@ -58,18 +59,18 @@ func TestCompareDir(t *testing.T) {
 		name string
 		log  *Cache
 		dir  string
-		want Gap
+		want cachetypes.Gap
 	}{
-		{"a backup", master.Cache, early, NoGap},
-		{"the rest of the present term", following.Cache, late, NoGap},
-		{"the rest of an earlier term", fromEarly.Cache, late, GapInTerm},
-		{"a term without writes", fromLate.Cache, idle, NoGap},
-		{"the rest of a term, and one without writes", fromEarly.Cache, idle, GapInTerm},
-		{"a removal in a later term", fromLate.Cache, removed, GapOfTerms},
-		{"the same epoch of another master", fresh.Cache, early, GapOfTerms},
-		{"a backup from before the oldest known term", forgetful.Cache, early, NoGap},
-		{"another cluster", other, late, NoGap},
-		{"no file", master.Cache, t.TempDir(), NoGap},
+		{"a backup", master.Cache, early, cachetypes.NoGap},
+		{"the rest of the present term", following.Cache, late, cachetypes.NoGap},
+		{"the rest of an earlier term", fromEarly.Cache, late, cachetypes.GapInTerm},
+		{"a term without writes", fromLate.Cache, idle, cachetypes.NoGap},
+		{"the rest of a term, and one without writes", fromEarly.Cache, idle, cachetypes.GapInTerm},
+		{"a removal in a later term", fromLate.Cache, removed, cachetypes.GapOfTerms},
+		{"the same epoch of another master", fresh.Cache, early, cachetypes.GapOfTerms},
+		{"a backup from before the oldest known term", forgetful.Cache, early, cachetypes.NoGap},
+		{"another cluster", other, late, cachetypes.NoGap},
+		{"no file", master.Cache, t.TempDir(), cachetypes.NoGap},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if got, _, err := c.log.CompareDir(c.dir); got != c.want || err != nil {

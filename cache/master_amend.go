@@ -1,17 +1,11 @@
 package cache
 
-import "github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+import (
+	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
+)
 
 // An amendment replaces the value of an entry, but keeps its age, its expiry and its place in the order of eviction.
-
-// Amender amends the messages of one named cache. It is for package mirror, and programs do not need it.
-type Amender interface {
-	// Amend replaces the value of a message, and does not wait for slaves. The value may be only slightly larger,
-	// because no limit is checked. If Amend returns false, it has written nothing, and the caller can write as usual.
-	Amend(id string, value []byte) bool
-	// BorrowMemory reports whether the next write may use spare memory, which the master reclaims when it needs it.
-	BorrowMemory() bool
-}
 
 // Amender is for package mirror, which passes the format of messages as the function strip.
 //
@@ -20,7 +14,7 @@ type Amender interface {
 //
 // predates reports whether the value was written before the entry with another key. The amendment gives the value a
 // new record number, so this is the last chance to find that out.
-func (n *Named) Amender(strip func(value []byte, predates func(key string) bool) []byte) Amender {
+func (n *Named) Amender(strip func(value []byte, predates func(key string) bool) []byte) cachetypes.Amender {
 	n.cache.mu.Lock()
 	defer n.cache.mu.Unlock()
 
@@ -28,10 +22,10 @@ func (n *Named) Amender(strip func(value []byte, predates func(key string) bool)
 	return amender{n}
 }
 
-// amender keeps the methods of [Amender] out of the public API of Named.
+// amender keeps the methods of [cachetypes.Amender] out of the public API of Named.
 type amender struct{ *Named }
 
-// Amend implements [Amender].
+// Amend implements [cachetypes.Amender].
 func (n amender) Amend(id string, value []byte) bool {
 	c := &n.cache.master
 	c.mu.Lock()

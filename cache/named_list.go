@@ -6,6 +6,8 @@ import (
 	"encoding/hex"
 	"slices"
 	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
 // Walk copies entries in batches, and releases the lock in between. These are the limits of one batch.
@@ -268,18 +270,11 @@ type FlightCursor struct {
 	uncommittedKeys []string // keys with uncommitted writes; the next call reports them again
 }
 
-// FlightChanges says how the result of [Named.InFlightKeys] has changed. It may list a key more than once, and it may
-// list keys that have not changed.
-type FlightChanges struct {
-	InFlight []string // keys that are in flight now
-	Ended    []string // keys that are finished or removed now
-	Complete bool     // InFlight has all keys in flight, so every other key has ended
-}
-
-// FlightChanges returns what has changed since the last call with this cursor, and advances the cursor. It returns the
-// complete list instead at the first call, after a snapshot, and after about as many changes as there are entries in
-// flight. So the cost is proportional to the number of changes.
-func (n *Named) FlightChanges(cur *FlightCursor) (changes FlightChanges) {
+// FlightChanges is called by the engine of workflows and the instance, and programs do not need it. It returns what has
+// changed since the last call with this cursor, and advances the cursor. It returns the complete list instead at the
+// first call, after a snapshot, and after about as many changes as there are entries in flight. So the cost is
+// proportional to the number of changes.
+func (n *Named) FlightChanges(cur *FlightCursor) (changes cachetypes.FlightChanges) {
 	n.cache.mu.Lock()
 	defer n.cache.mu.Unlock()
 	n.cache.adoptPendingDiverged()
@@ -290,7 +285,7 @@ func (n *Named) FlightChanges(cur *FlightCursor) (changes FlightChanges) {
 	}
 
 	if cur.log != t.inFlightChanges {
-		changes = FlightChanges{InFlight: n.inFlightKeys(), Complete: true}
+		changes = cachetypes.FlightChanges{InFlight: n.inFlightKeys(), Complete: true}
 	} else {
 		for _, key := range slices.Concat(cur.uncommittedKeys, cur.log.keys[cur.reportedKeys:]) {
 			if n.cache.hiddenWrites.mayBeInFlight(t, key) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
 // A call needs a key and a callback, and its connection does not count as a follower.
@@ -21,8 +22,8 @@ func TestCallsAreServedWithoutAFollower(t *testing.T) {
 		want  error
 	}{
 		"served":             {[][32]byte{keyA}, echo, nil},
-		"without a key":      {nil, echo, ErrNoCalls},
-		"without a callback": {[][32]byte{keyA}, nil, ErrNoCalls},
+		"without a key":      {nil, echo, cachetypes.ErrNoCalls},
+		"without a callback": {[][32]byte{keyA}, nil, cachetypes.ErrNoCalls},
 	} {
 		t.Run(name, func(t *testing.T) {
 			change := func(cfg *Config) { cfg.Keys, cfg.Serve = c.keys, c.serve }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -274,7 +275,7 @@ func TestBackupStopsAtTheFirstErrorOfItsWriter(t *testing.T) {
 func TestExportListsFinishedEntriesThenPartsThenTheOthersInFlight(t *testing.T) {
 	a := openCache(t, withLogOfOneMiB)
 	a.promote(1)
-	a.write("v", asInFlight, "run", PartPrefix+"page")
+	a.write("v", asInFlight, "run", cachetypes.PartPrefix+"page")
 	a.write("v", asFinished, "finished")
 
 	var got []string
@@ -282,7 +283,7 @@ func TestExportListsFinishedEntriesThenPartsThenTheOthersInFlight(t *testing.T) 
 		got = append(got, e.Key)
 		return true
 	})
-	if want := []string{"finished", PartPrefix + "page", "run"}; !slices.Equal(got, want) {
+	if want := []string{"finished", cachetypes.PartPrefix + "page", "run"}; !slices.Equal(got, want) {
 		t.Errorf("keys = %q, want %q", got, want)
 	}
 }

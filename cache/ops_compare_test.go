@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/test/effort"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -33,7 +34,16 @@ func (i *instance) plant(key, value string) {
 	})
 }
 
-func (a *Comparison) text() string {
+// comparisonOf returns a comparison in progress that has these copies.
+func comparisonOf(copies []cachetypes.ComparedCopy) *comparison {
+	a := &comparison{}
+	for _, p := range copies {
+		a.copies = append(a.copies, comparedCopy{ComparedCopy: p})
+	}
+	return a
+}
+
+func comparisonText(a *cachetypes.Comparison) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "equal %v", a.Equal)
 	for _, p := range a.Copies {
@@ -66,7 +76,7 @@ func TestCompare(t *testing.T) {
 
 	for _, i := range []*instance{a, b, c} {
 		got := i.compare()
-		if len(got.Copies) != 3 || got.text() != "equal true" || got.Copies[0].Digest == "" ||
+		if len(got.Copies) != 3 || comparisonText(got) != "equal true" || got.Copies[0].Digest == "" ||
 			got.Copies[0].Entries != 1000 || got.Seq != a.Pos().N {
 			t.Fatalf("%s: comparison = %+v, want 3 equal copies of 1000 entries at %v", i.cfg.Name, got, a.Pos())
 		}
@@ -87,12 +97,12 @@ func TestCompare(t *testing.T) {
 		{a, "equal false; k001 a5 b11 c-; k002 a5 b- c5; k003 a5 b5 c5; new a- b- c1"},
 		{b, "equal false; k001 b11 a5 c-; k002 b- a5 c5; k003 b5 a5 c5; new b- a- c1"},
 	} {
-		if text := tt.asked.compare().text(); text != tt.want {
+		if text := comparisonText(tt.asked.compare()); text != tt.want {
 			t.Errorf("%s: %s\nwant %s", tt.asked.cfg.Name, text, tt.want)
 		}
 	}
 
-	i := slices.IndexFunc(a.compare().Differing, func(d Difference) bool { return d.Key == "k003" })
+	i := slices.IndexFunc(a.compare().Differing, func(d cachetypes.Difference) bool { return d.Key == "k003" })
 	if d := a.compare().Differing[i]; d.Versions[1].Sum == d.Versions[2].Sum || d.Versions[1].Seq != d.Versions[2].Seq {
 		t.Errorf("difference = %+v, want the same record with different sums on b and c", d)
 	}
@@ -100,14 +110,16 @@ func TestCompare(t *testing.T) {
 
 // A comparison omits a dead instance whose restart has answered. It keeps one with the same name at another address.
 func TestCompareAfterRestart(t *testing.T) {
-	result := Comparison{Equal: true, Copies: []ComparedCopy{
+	result := comparisonOf([]cachetypes.ComparedCopy{
 		{Instance: "a"}, {Instance: "a", Fault: "dead"}, {Instance: "b", Fault: "dead"}, {Instance: "b"},
-		{Instance: "c", Fault: "dead"}, {Instance: "b", Fault: "a clone", addr: netip.MustParseAddrPort("10.0.0.9:1")},
-	}}
+		{Instance: "c", Fault: "dead"}, {Instance: "b", Fault: "a clone"},
+	})
+	result.Equal = true
+	result.copies[5].addr = netip.MustParseAddrPort("10.0.0.9:1")
 
 	result.dropEndedPeers()
-	if len(result.Copies) != 4 || result.text() != "equal true; c: dead; b: a clone" {
-		t.Errorf("copies = %+v, want the live a and b, the dead c, and the clone", result.Copies)
+	if len(result.copies) != 4 || comparisonText(result.result()) != "equal true; c: dead; b: a clone" {
+		t.Errorf("copies = %+v, want the live a and b, the dead c, and the clone", result.copies)
 	}
 }
 
@@ -127,7 +139,7 @@ func TestCompareLeavesOutAPeerThatHasJustStopped(t *testing.T) {
 
 			b.stop()
 			if got := master.compare(); len(got.Copies) != 1 {
-				t.Errorf("comparison = %s, want only the master's copy", got.text())
+				t.Errorf("comparison = %s, want only the master's copy", comparisonText(got))
 			}
 		})
 	}
@@ -154,7 +166,7 @@ func TestCompareMany(t *testing.T) {
 	b.plant("k0001", "other value")
 
 	// The text has the size of the value on each instance.
-	if got := a.compare().text(); got != "equal false; k0001 a5 b11 c5" {
+	if got := comparisonText(a.compare()); got != "equal false; k0001 a5 b11 c5" {
 		t.Errorf("comparison = %.300s, want only k0001 to differ, on b", got)
 	}
 }
@@ -198,8 +210,8 @@ func compareUnderLoad(t *testing.T) {
 		got := i.compare()
 		after := i.Pos().N
 
-		if got.text() != "equal true" {
-			t.Errorf("%s: comparison = %.1000s, want equal copies", i.cfg.Name, got.text())
+		if comparisonText(got) != "equal true" {
+			t.Errorf("%s: comparison = %.1000s, want equal copies", i.cfg.Name, comparisonText(got))
 		}
 		if got.Seq < before || got.Seq > after {
 			t.Errorf("%s: the copies were compared at record %d, want %d to %d", i.cfg.Name, got.Seq, before, after)
@@ -212,7 +224,7 @@ func compareUnderLoad(t *testing.T) {
 	await(t, "c is past the change", func() bool { return c.Pos().N > planted })
 	for i, want := range map[*instance]string{a: "equal false; k0001 a5 b7 c5", b: "equal false; k0001 b7 a5 c5",
 		c: "equal false; k0001 c5 a5 b7"} {
-		if got := i.compare().text(); got != want {
+		if got := comparisonText(i.compare()); got != want {
 			t.Errorf("%s: %.1000s, want %s", i.cfg.Name, got, want)
 		}
 	}
@@ -255,7 +267,7 @@ func TestComparisonNamesThePeersFault(t *testing.T) {
 	a := start(t, "a", nil)
 	a.promote(1)
 	for _, answer := range answers {
-		p := ComparedCopy{addr: netip.MustParseAddrPort(l.Addr().String())}
+		p := comparedCopy{addr: netip.MustParseAddrPort(l.Addr().String())}
 		a.named().fetchDigests(t.Context(), &p)
 		if !strings.Contains(p.Fault, answer.fault) {
 			t.Errorf("the fault is %q, want %s", p.Fault, answer.fault)
@@ -276,7 +288,7 @@ func TestCompareNewcomer(t *testing.T) {
 	newcomer := start(t, "b", func(cfg *Config) { cfg.Peers = []string{master.Addr().String()} })
 	await(t, "a sees b", func() bool { return master.Status().Members == 2 })
 
-	if got := master.compare().text(); got != "equal true; b: its copy is at record 0" {
+	if got := comparisonText(master.compare()); got != "equal true; b: its copy is at record 0" {
 		t.Errorf("comparison = %q, want it to be equal, with b at record 0", got)
 	}
 	if n := newcomer.Status().Counters.RefusedMalformed; n != 0 {
@@ -288,10 +300,11 @@ func TestSearchForDifferencesSkipsACopyThatHasNotAnswered(t *testing.T) {
 	a := start(t, "a", nil)
 	a.promote(1)
 	const reason = "its copy is at record 0"
-	result := &Comparison{Copies: []ComparedCopy{{Digest: "1"}, {Fault: reason, addr: a.Addr()}}}
+	result := comparisonOf([]cachetypes.ComparedCopy{{Digest: "1"}, {Fault: reason}})
+	result.copies[1].addr = a.Addr()
 
 	a.named().findDifferences(t.Context(), result)
-	if got := result.Copies[1].Fault; got != reason {
+	if got := result.copies[1].Fault; got != reason {
 		t.Errorf("fault after the search = %q, want %q", got, reason)
 	}
 }
@@ -302,11 +315,12 @@ func rigPeerAt(last uint64, frames ...[]byte) []byte {
 }
 
 // searchPeer searches for the differences to one peer, whose digest differs at the present position.
-func (i *instance) searchPeer() *Comparison {
-	copies := []ComparedCopy{{Instance: "a", Digest: "1"}, {Instance: "b", Digest: "2"}}
-	result := &Comparison{Seq: i.Pos().N, Copies: copies}
+func (i *instance) searchPeer() *cachetypes.Comparison {
+	copies := []cachetypes.ComparedCopy{{Instance: "a", Digest: "1"}, {Instance: "b", Digest: "2"}}
+	result := comparisonOf(copies)
+	result.Seq = i.Pos().N
 	i.named().findDifferences(i.t.Context(), result)
-	return result
+	return result.result()
 }
 
 func TestCompareRefusesACacheWhoseCopiesNeedNotBeEqual(t *testing.T) {
@@ -333,7 +347,7 @@ func TestPeerThatHasFailedIsNotAskedForItsDigestsAgain(t *testing.T) {
 	a := comparingRig(t)
 	a.answerDials(nil, rigPeerAt(0))
 
-	var peer ComparedCopy
+	var peer comparedCopy
 	for try := range 2 {
 		a.named().fetchDigests(t.Context(), &peer)
 		if peer.Fault != errPeerDown.Error() {
@@ -345,24 +359,25 @@ func TestPeerThatHasFailedIsNotAskedForItsDigestsAgain(t *testing.T) {
 // The local copy has digests for the records 10 and 20. Records before the start of the comparison do not count. The
 // choice is complete if each copy has a digest for the chosen record, or has failed.
 func TestCopiesAreComparedAtTheLatestPositionThatMostShare(t *testing.T) {
-	digestsAt := func(records ...uint64) (p ComparedCopy) {
+	digestsAt := func(records ...uint64) (p comparedCopy) {
 		for _, n := range records {
 			p.digests = append(p.digests, digest{Pos: Pos{1, n}})
 		}
 		return p
 	}
+	failed := comparedCopy{ComparedCopy: cachetypes.ComparedCopy{Fault: "down"}}
 	for name, c := range map[string]struct {
-		peer         ComparedCopy
+		peer         comparedCopy
 		start, want  uint64
 		wantComplete bool
 	}{
 		"both are shared":              {digestsAt(10, 20), 10, 20, true},
 		"the earlier one is shared":    {digestsAt(10, 15), 10, 10, true},
 		"only one before the start is": {digestsAt(10, 15), 11, 20, false},
-		"the peer has failed":          {ComparedCopy{Fault: "down"}, 10, 20, true},
+		"the peer has failed":          {failed, 10, 20, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			result := Comparison{Copies: []ComparedCopy{digestsAt(10, 20), c.peer}}
+			result := comparison{copies: []comparedCopy{digestsAt(10, 20), c.peer}}
 			if complete := result.choosePosition(Pos{1, c.start}); result.Seq != c.want || complete != c.wantComplete {
 				t.Errorf("record %d, complete: %v; want %d and %v", result.Seq, complete, c.want, c.wantComplete)
 			}
@@ -389,7 +404,7 @@ func TestSearchListsAnEntryThatThePeerLacksUnlessItHasChangedHereSince(t *testin
 				return rigPeerAt(a.Pos().N, frame.New(frame.Gone, gone), frame.New(frame.End, nil))
 			})
 
-			if got := a.searchPeer().text(); got != c.want {
+			if got := comparisonText(a.searchPeer()); got != c.want {
 				t.Errorf("result = %q, want %q", got, c.want)
 			}
 		})
@@ -413,7 +428,7 @@ func TestSearchListsAnEntryOfThePeerOnlyIfItDiffersForGood(t *testing.T) {
 			entry := snapshotEntryBytes(a.Pos().N+c.later, recordOfPut("k", c.value))
 			a.answerDials(rigPeerAt(a.Pos().N, frame.New(frame.Snapshot, entry), frame.New(frame.End, nil)))
 
-			if got := a.searchPeer().text(); got != c.want {
+			if got := comparisonText(a.searchPeer()); got != c.want {
 				t.Errorf("result = %q, want %q", got, c.want)
 			}
 		})
@@ -428,7 +443,8 @@ func TestSearchDoesNotListAnEntryThatHasArrivedHereMeanwhile(t *testing.T) {
 		return rigPeerAt(a.Pos().N, frame.New(frame.Snapshot, entry), frame.New(frame.End, nil))
 	})
 
-	result := &Comparison{Seq: a.Pos().N + 1, Copies: []ComparedCopy{{Digest: "1"}, {Digest: "2"}}}
+	result := comparisonOf([]cachetypes.ComparedCopy{{Digest: "1"}, {Digest: "2"}})
+	result.Seq = a.Pos().N + 1
 	a.named().findDifferences(t.Context(), result)
 	if len(result.Differing) > 0 {
 		t.Errorf("differences = %+v, want none", result.Differing)
@@ -444,7 +460,7 @@ func TestSearchIgnoresLocalEntriesAndUnknownHashes(t *testing.T) {
 	gone, _ := appendRecordNumbers(nil, hashes)
 	a.answerDials(rigPeerAt(a.Pos().N, frame.New(frame.Gone, gone), frame.New(frame.End, nil)))
 
-	if got := a.searchPeer().text(); got != "equal false" {
+	if got := comparisonText(a.searchPeer()); got != "equal false" {
 		t.Errorf("result = %q, want no entry and no error", got)
 	}
 }
@@ -465,10 +481,10 @@ func TestSearchListsALimitedNumberOfDifferences(t *testing.T) {
 func TestSearchSkipsAPeerWithTheSameDigest(t *testing.T) {
 	a := comparingRig(t)
 	a.answerDials(nil)
-	result := &Comparison{Copies: []ComparedCopy{{Digest: "1"}, {Digest: "1"}}}
+	result := comparisonOf([]cachetypes.ComparedCopy{{Digest: "1"}, {Digest: "1"}})
 
 	a.named().findDifferences(t.Context(), result)
-	if got := result.Copies[1].Fault; got != "" {
+	if got := result.copies[1].Fault; got != "" {
 		t.Errorf("error of the peer = %q, want that it was not dialled", got)
 	}
 }
@@ -533,7 +549,7 @@ func TestComparisonIsEqualOnlyIfEachPeerThatHasCaughtUpAgrees(t *testing.T) {
 
 		// The text may begin with errors from the file checks of b and c, because a net.Pipe refuses a deadline once
 		// its other end is closed. It ends with a version for d, which means nothing, because d was not compared.
-		got := result.text()
+		got := comparisonText(result)
 		const want = "; d: its copy is at record 0; k a1 b5 c1 "
 		if result.Equal || len(result.Differing) != 1 || !strings.Contains(got, want) {
 			t.Errorf("result = %q, want unequal copies and %q", got, want)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -506,7 +507,7 @@ func startThree(t *testing.T, change func(*Config)) (a, b, c *instance) {
 	return a, b, c
 }
 
-func (i *instance) compare() *Comparison {
+func (i *instance) compare() *cachetypes.Comparison {
 	i.t.Helper()
 	a, err := i.named().Compare(i.t.Context())
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"pgregory.net/rapid"
 )
 
@@ -359,7 +360,7 @@ func TestCopiesWithDifferentValuesHaveDifferentVersionsAndDigests(t *testing.T) 
 }
 
 func TestMissingEntryHasTheZeroVersion(t *testing.T) {
-	if got := newTable(Spec{}).peek("k").version(); got != (Version{}) {
+	if got := newTable(Spec{}).peek("k").version(); got != (cachetypes.Version{}) {
 		t.Errorf("version = %+v, want the zero value", got)
 	}
 }
@@ -422,9 +423,9 @@ func TestReadDoesNotMakeAnEntryInFlightEvictable(t *testing.T) {
 func TestTableAccountsForEntriesOnlyWhileTheyAreInFlight(t *testing.T) {
 	c := newStoreCopy(t)
 	x := c.defaultTable()
-	c.begin(PartPrefix+"finished", "v")
-	want := c.begin(PartPrefix+"1", "v").memory() + c.begin("k", "v").memory()
-	c.finish(PartPrefix+"finished", "v")
+	c.begin(cachetypes.PartPrefix+"finished", "v")
+	want := c.begin(cachetypes.PartPrefix+"1", "v").memory() + c.begin("k", "v").memory()
+	c.finish(cachetypes.PartPrefix+"finished", "v")
 
 	if len(x.inFlight) != 2 || x.partEntries != 1 || x.inFlightMemory != want {
 		t.Errorf("in flight are %d entries with %d parts and %d bytes, want 2, 1 and %d",

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -42,11 +42,11 @@ func (n *Node) checkLeftBehind(ctx context.Context) {
 		switch gap, written, err := n.cache.CompareDir(dir); {
 		case err != nil && n.dirOrigin.inherited:
 			findings = append(findings, fmt.Sprintf("%q (unreadable)", dir))
-		case gap == cache.GapOfTerms,
+		case gap == cachetypes.GapOfTerms,
 			// The cache lacks only the last writes of a term. That counts only if the instance is named after its host.
 			// With a configured name the other directory belongs to another instance, and the election decides whether
 			// these writes are lost.
-			gap == cache.GapInTerm && n.dirOrigin.named.ByHost:
+			gap == cachetypes.GapInTerm && n.dirOrigin.named.ByHost:
 			last := fmt.Sprintf("last write: epoch %d, record %d", written.Epoch, written.N)
 			findings = append(findings, fmt.Sprintf("%q (%s)", dir, last))
 		}

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
@@ -64,8 +63,7 @@ func TestRunPositions(t *testing.T) {
 		time.Sleep(10 * time.Millisecond)
 	}
 
-	var verified cache.Comparison
-	err := client.CacheVerify(ctx, admin.DefaultCache, &verified)
+	verified, err := client.CacheVerify(ctx, admin.DefaultCache)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
 // The engine of package flow stores its records as messages too. These constants identify them, so that the hooks do
@@ -14,7 +14,7 @@ const (
 	// RunPrefix begins the id of each run of a workflow.
 	RunPrefix = "flow/"
 	// PartPrefix begins the ids of the engine's other records, which users do not see as messages.
-	PartPrefix = cache.PartPrefix
+	PartPrefix = cachetypes.PartPrefix
 	// FlowMark begins the payload of each record of the engine.
 	FlowMark = `{"flow":`
 )

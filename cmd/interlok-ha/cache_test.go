@@ -15,6 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
 	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -161,19 +162,23 @@ func (f *fakeCache) Get(cache, key string, orphan bool) (admin.CacheEntry, []byt
 	return e.describe(), e.value, nil
 }
 
-func (f *fakeCache) Compare(_ context.Context, name string) (*cache.Comparison, error) {
-	all := &cache.Comparison{Cache: name, Epoch: 3, Seq: 1234, Equal: true, Differing: []cache.Difference{}, Copies: []cache.ComparedCopy{
-		{Instance: "a", Entries: 6, Digest: "55b1123fbdf6dd41"}, {Instance: "b", Entries: 6, Digest: "55b1123fbdf6dd41"}}}
+func (f *fakeCache) Compare(_ context.Context, name string) (*cachetypes.Comparison, error) {
+	all := &cachetypes.Comparison{Cache: name, Epoch: 3, Seq: 1234, Equal: true,
+		Differing: []cachetypes.Difference{}, Copies: []cachetypes.ComparedCopy{
+			{Instance: "a", Entries: 6, Digest: "55b1123fbdf6dd41"},
+			{Instance: "b", Entries: 6, Digest: "55b1123fbdf6dd41"}}}
 	switch f.stats.Role {
 	case "slave": // one peer does not answer
-		all.Copies = append(all.Copies, cache.ComparedCopy{Instance: "old", Fault: "it has not answered"})
+		all.Copies = append(all.Copies, cachetypes.ComparedCopy{Instance: "old", Fault: "it has not answered"})
 	case "differs":
-		all.Equal, all.Copies[1] = false, cache.ComparedCopy{Instance: "b", Entries: 5, Digest: "e0a964856f1fed49"}
-		all.Differing = []cache.Difference{
-			{Key: "m-1", Versions: []cache.Version{{Seq: 12, Size: 29, Sum: 0x7418f4}, {Seq: 12, Size: 29, Sum: 0x1e6ded}}},
-			{Key: "odd\x1b\xff", Versions: []cache.Version{{Seq: 13, Size: 1500, Sum: 1}, {}}},
+		all.Equal, all.Copies[1] = false, cachetypes.ComparedCopy{Instance: "b", Entries: 5, Digest: "e0a964856f1fed49"}
+		all.Differing = []cachetypes.Difference{
+			{Key: "m-1", Versions: []cachetypes.Version{{Seq: 12, Size: 29, Sum: 0x7418f4},
+				{Seq: 12, Size: 29, Sum: 0x1e6ded}}},
+			{Key: "odd\x1b\xff", Versions: []cachetypes.Version{{Seq: 13, Size: 1500, Sum: 1}, {}}},
 		}
-		all.Copies = append(all.Copies, cache.ComparedCopy{Instance: "c", Fault: "its cache is not heard of"}) // there is no version of it
+		all.Copies = append(all.Copies, cachetypes.ComparedCopy{Instance: "c",
+			Fault: "its cache is not heard of"}) // there is no version of it
 	}
 	_, err := f.stats.Named(name)
 	return all, err

@@ -15,6 +15,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
 // This part of the model plays histories on caches that are full by bytes. Its invariant is that a copy keeps every
@@ -49,7 +50,7 @@ type fullCopy struct {
 	*cache.Cache
 	cfg     cache.Config
 	named   *cache.Named
-	amender cache.Amender
+	amender cachetypes.Amender
 	stop    func()
 }
 

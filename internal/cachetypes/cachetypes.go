@@ -1,5 +1,6 @@
-// Package cachetypes has what the cache shares with the clients of an instance. They import this package in its place,
-// so that a program with workflows links neither the cache nor memberlist.
+// Package cachetypes has the plain types that carry data between the cache and the other packages of this project, and
+// that programs need not name. The clients of an instance import it in place of the cache, so that a program with
+// workflows links neither the cache nor memberlist.
 package cachetypes
 
 import "errors"
@@ -9,6 +10,9 @@ var (
 	ErrNotMaster = errors.New("cache: this instance is not the master")
 	ErrFull      = errors.New("cache: too many entries in flight")
 )
+
+// ErrNoCalls is returned by cache.Cache.Call if the master does not serve calls.
+var ErrNoCalls = errors.New("cache: the master accepts no request of a slave; set failover.key")
 
 // LogTerm is the part of the log that one master has written.
 type LogTerm struct {

@@ -10,6 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
@@ -59,7 +60,7 @@ func (e *Engine) commitOnMaster(ctx context.Context, r request) error {
 		}
 
 		again := admin.KindOf(err) == admin.KindNotMaster || admin.KindOf(err) == admin.KindTimeout
-		if !again || errors.Is(err, cache.ErrNoCalls) || !timing.Sleep(ctx, 5*pollEvery) {
+		if !again || errors.Is(err, cachetypes.ErrNoCalls) || !timing.Sleep(ctx, 5*pollEvery) {
 			return err
 		}
 	}
@@ -76,7 +77,7 @@ func (e *Engine) forward(ctx context.Context, r request) error {
 		return nil
 	}
 
-	if errors.Is(err, cache.ErrNoCalls) {
+	if errors.Is(err, cachetypes.ErrNoCalls) {
 		return apierror.New(admin.KindNotMaster, err.Error(), "run it on the master", err, cache.ErrNotMaster)
 	}
 	if err = cmp.Or(err, json.Unmarshal(b, &p)); err != nil {

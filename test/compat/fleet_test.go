@@ -16,6 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -79,12 +80,11 @@ func (f *fleet) awaitSync() {
 // instance has found each process. A restarted slave can be in sync before that, but cannot be compared yet.
 func (f *fleet) verify(name string) {
 	f.t.Helper()
-	isUnreached := func(c cache.ComparedCopy) bool { return c.Fault != "" }
-	isDamaged := func(c cache.ComparedCopy) bool { return c.FileFault != "" }
+	isUnreached := func(c cachetypes.ComparedCopy) bool { return c.Fault != "" }
+	isDamaged := func(c cachetypes.ComparedCopy) bool { return c.FileFault != "" }
 
 	lab.Wait(f.t, name+": a comparison of all copies", time.Minute, func() bool {
-		var got cache.Comparison
-		err := adminclient.New(f.Socket(name)).CacheVerify(f.t.Context(), cache.DefaultName, &got)
+		got, err := adminclient.New(f.Socket(name)).CacheVerify(f.t.Context(), cache.DefaultName)
 		if err != nil || !got.Equal || slices.ContainsFunc(got.Copies, isDamaged) {
 			f.t.Fatalf("the comparison on %s gives %+v and the error %v, want equal and whole copies", name, got, err)
 		}

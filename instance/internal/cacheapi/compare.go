@@ -6,17 +6,17 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/ping33"
 )
 
 // Compare compares the copies that all instances have of a cache. The result also lists the instances that
 // have not answered, and names each peer as the status does.
-func (a API) Compare(ctx context.Context, name string) (*cache.Comparison, error) {
+func (a API) Compare(ctx context.Context, name string) (*cachetypes.Comparison, error) {
 	n, err := a.cacheNamed(name)
 	if err != nil {
 		return nil, err
@@ -34,12 +34,12 @@ func (a API) Compare(ctx context.Context, name string) (*cache.Comparison, error
 
 // matchCopies gives the copies the names that their instances have in the status. It appends a copy with an error for
 // each instance of the status whose cache was not compared.
-func matchCopies(copies []cache.ComparedCopy, status admin.Status) []cache.ComparedCopy {
+func matchCopies(copies []cachetypes.ComparedCopy, status admin.Status) []cachetypes.ComparedCopy {
 	addUnreached := func(name string) {
-		copies = append(copies, cache.ComparedCopy{Instance: name, Fault: "its cache is not heard of"})
+		copies = append(copies, cachetypes.ComparedCopy{Instance: name, Fault: "its cache is not heard of"})
 	}
 	isListed := func(name string) bool {
-		return slices.ContainsFunc(copies, func(c cache.ComparedCopy) bool { return c.Instance == name })
+		return slices.ContainsFunc(copies, func(c cachetypes.ComparedCopy) bool { return c.Instance == name })
 	}
 
 	for _, name := range status.Missing {
@@ -52,7 +52,7 @@ func matchCopies(copies []cache.ComparedCopy, status admin.Status) []cache.Compa
 	byAddress := status.Settings.Design == string(config.Design33)
 	var unmatched []admin.Peer
 	for _, peer := range status.Peers {
-		i := slices.IndexFunc(copies, func(c cache.ComparedCopy) bool { return c.ID == peer.ID })
+		i := slices.IndexFunc(copies, func(c cachetypes.ComparedCopy) bool { return c.ID == peer.ID })
 		switch {
 		case byAddress && i >= 0:
 			copies[i].Instance = peer.Name

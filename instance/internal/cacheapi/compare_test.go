@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
 func TestCopiesHaveTheNamesOfTheStatusInProtocol33(t *testing.T) {
@@ -28,7 +28,7 @@ func TestCopiesHaveTheNamesOfTheStatusInProtocol33(t *testing.T) {
 		{"two peers at one address", []admin.Peer{peer(3, "h:1", "slave"), b}, []string{"a", "h:1", "h:1?"}},
 		{"a cache without pings", []admin.Peer{peer(3, "h:2", "slave")}, []string{"a", "b", "h:2?"}},
 	} {
-		copies := []cache.ComparedCopy{{Instance: "a"}, {Instance: "b", ID: b.ID}}
+		copies := []cachetypes.ComparedCopy{{Instance: "a"}, {Instance: "b", ID: b.ID}}
 		status := admin.Status{Settings: admin.Settings{Design: "3.3"}, Peers: tt.peers}
 
 		var got []string

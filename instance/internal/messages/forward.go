@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
@@ -147,7 +148,7 @@ var errOldMaster = errors.New("the master's release accepts no change from a sla
 // whyNotForwarded returns the hint for a master that accepts no changes from slaves, and "" for any other error.
 func whyNotForwarded(err error) string {
 	switch {
-	case errors.Is(err, cache.ErrNoCalls):
+	case errors.Is(err, cachetypes.ErrNoCalls):
 		return "a slave passes it on only in a cluster that has a key; see failover.key.file"
 	case errors.Is(err, errOldMaster):
 		return "a slave passes it on once the master is upgraded"

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
 // callFunc is the type of Forwarder.Call.
@@ -94,7 +94,7 @@ func TestOnlyTheProbeIsRepeated(t *testing.T) {
 func TestMasterThatAcceptsNoChangesIsNamed(t *testing.T) {
 	m := newMaster(t)
 	for hint, call := range map[string]callFunc{
-		"has a key": func(context.Context, []byte) ([]byte, error) { return nil, cache.ErrNoCalls },
+		"has a key": func(context.Context, []byte) ([]byte, error) { return nil, cachetypes.ErrNoCalls },
 		// UPGRADE(0.13.0): A master of that release passes every call to its engine of workflows.
 		"upgraded": func(ctx context.Context, b []byte) ([]byte, error) { return m.cfg.Runs.Serve(ctx, b), nil },
 	} {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
 // Backup passes a backup of all caches to read. [cache.NewBackupReader] can verify it. An instance that is not in sync
@@ -109,14 +110,9 @@ func (c *Client) CacheImport(
 	return answer.Written, err
 }
 
-// CacheVerify makes the instance compare the copies of a cache on all instances, and decodes the answer into result,
-// which is a *cache.Comparison. This package does not name that type, because package flow must not link the cache.
-func (c *Client) CacheVerify(ctx context.Context, name string, result any) error {
-	answer, err := call[json.RawMessage](ctx, c, http.MethodGet, entryPath(name, "digest")+"?copies=1", nil)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(answer, result)
+// CacheVerify makes the instance compare the copies of a cache on all instances.
+func (c *Client) CacheVerify(ctx context.Context, name string) (cachetypes.Comparison, error) {
+	return call[cachetypes.Comparison](ctx, c, http.MethodGet, entryPath(name, "digest")+"?copies=1", nil)
 }
 
 // CacheGet returns one entry with its value. If orphan is true, it returns the newest orphan of the key

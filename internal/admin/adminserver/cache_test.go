@@ -20,6 +20,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/effort"
@@ -93,8 +94,10 @@ func (f *fakeCaches) check(cache string) error {
 	return err
 }
 
-func (f *fakeCaches) Compare(_ context.Context, name string) (*cache.Comparison, error) {
-	return &cache.Comparison{Cache: name, Equal: true, Copies: []cache.ComparedCopy{{Instance: "a", Digest: "d"}}, Differing: []cache.Difference{{Key: "\xff", Versions: []cache.Version{{Seq: 1}}}}}, f.check(name)
+func (f *fakeCaches) Compare(_ context.Context, name string) (*cachetypes.Comparison, error) {
+	return &cachetypes.Comparison{Cache: name, Equal: true,
+		Copies:    []cachetypes.ComparedCopy{{Instance: "a", Digest: "d"}},
+		Differing: []cachetypes.Difference{{Key: "\xff", Versions: []cachetypes.Version{{Seq: 1}}}}}, f.check(name)
 }
 
 func (f *fakeCaches) List(cache string, q admin.CacheQuery) ([]admin.CacheEntry, error) {

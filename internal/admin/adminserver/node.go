@@ -6,6 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
 // Caches are the named caches behind the API. All methods may be called from several goroutines at
@@ -37,7 +38,7 @@ type Caches interface {
 // Comparer is implemented by [Caches] that can compare their copies with those of the other instances.
 type Comparer interface {
 	// Compare compares all copies of a cache. The error has KindUnknown if there is no such cache.
-	Compare(ctx context.Context, name string) (*cache.Comparison, error)
+	Compare(ctx context.Context, name string) (*cachetypes.Comparison, error)
 }
 
 // Exporter is implemented by [Caches] that can return all entries with their values.

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/promtext"
 	"github.com/interlok-ha/interlok-ha/mirror"
@@ -238,7 +238,7 @@ var operations = []operation{
 		summary: "Compare all instances' copies of the cache. Pass `copies=1`, because otherwise this path returns " +
 			"the entry with the key `digest` if there is one",
 		params:  []string{"copies"},
-		answers: map[int]any{200: cache.Comparison{}}, tries: []try{
+		answers: map[int]any{200: cachetypes.Comparison{}}, tries: []try{
 			{"/v1/cache/FAILOVER_CACHE/digest", "", 200}, {"/v1/cache/FAILOVER_CACHE/digest?copies=1", "", 200},
 			{"/v1/cache/FAILOVER_CACHE/digest?orphan=1", "", 404}, {"/v1/cache/none/digest", "", 404},
 		}},

@@ -15,8 +15,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
 // caller is a connection with its reader.
@@ -132,9 +132,9 @@ type waitingCaches struct {
 	let chan struct{}
 }
 
-func (c waitingCaches) Compare(context.Context, string) (*cache.Comparison, error) {
+func (c waitingCaches) Compare(context.Context, string) (*cachetypes.Comparison, error) {
 	<-c.let
-	return &cache.Comparison{}, nil
+	return &cachetypes.Comparison{}, nil
 }
 
 func (c waitingCaches) Put(context.Context, string, string, []byte, bool) error {

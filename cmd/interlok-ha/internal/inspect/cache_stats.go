@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
 func (in *Inspector) cacheStatsCmd() *cobra.Command {
@@ -131,8 +132,7 @@ one anew. The cache stays in use meanwhile. Exit code 0: all copies are equal;
 other copies are equal. An instance that was stopped gracefully is not asked.`,
 		PreRun: in.ReserveExitCode1,
 	}, func(cmd *cobra.Command, c *adminclient.Client, name string, _ admin.CacheStats) error {
-		var all cache.Comparison
-		err := c.CacheVerify(cmd.Context(), name, &all)
+		all, err := c.CacheVerify(cmd.Context(), name)
 		// Each error exits with 3, because 1 would mean that the copies differ.
 		if err != nil {
 			return cli.Exit{Code: cli.ExitNotReached, Err: err}
@@ -162,7 +162,7 @@ other copies are equal. An instance that was stopped gracefully is not asked.`,
 }
 
 // printComparison prints the result of cache verify: a line for each copy, and a line for each entry that differs.
-func printComparison(out *screen.Page, all *cache.Comparison) {
+func printComparison(out *screen.Page, all *cachetypes.Comparison) {
 	head := []string{"KEY"}
 	rows := [][]string{{"INSTANCE", ">ENTRIES", fmt.Sprintf("DIGEST AT %d", all.Seq), "FAULT"}}
 	for _, p := range all.Copies {

@@ -1,0 +1,22 @@
+package cachetypes
+
+// PartPrefix begins the keys of entries that belong to another entry, such as the pages of a long journal. They are not
+// separate units of work, so cache.NamedStatus counts them separately.
+const PartPrefix = "flow-part/"
+
+// FlightChanges says how the result of cache.Named.InFlightKeys has changed. It may list a key more than once, and it
+// may list keys that have not changed.
+type FlightChanges struct {
+	InFlight []string // keys that are in flight now
+	Ended    []string // keys that are finished or removed now
+	Complete bool     // InFlight has all keys in flight, so every other key has ended
+}
+
+// Amender amends the messages of one named cache. It is for package mirror, and programs do not need it.
+type Amender interface {
+	// Amend replaces the value of a message, and does not wait for slaves. The value may be only slightly larger,
+	// because no limit is checked. If Amend returns false, it has written nothing, and the caller can write as usual.
+	Amend(id string, value []byte) bool
+	// BorrowMemory reports whether the next write may use spare memory, which the master reclaims when it needs it.
+	BorrowMemory() bool
+}
