@@ -438,7 +438,7 @@ func ExampleRegister() {
 }
 
 func ExampleOpen() {
-	plugins, err := profiler.Open(profiler.FailoverFactory, profiler.PluginConfig{
+	plugins, err := profiler.Open("failover", profiler.PluginConfig{
 		Log:   func(text string) { fmt.Fprintln(os.Stderr, text) },
 		Given: map[string]profiler.Plugin{"failover": printer{}},
 	})

@@ -21,9 +21,6 @@ import (
 // [Step.Deliver] skips a done message without this option.
 func Once() StepOption { return func(s *Step) { s.once = true } }
 
-// Once reports whether the step was made with [Once].
-func (s *Step) Once() bool { return s != nil && s.once }
-
 // Duplicate returns the reason if Begin refused a message because it is a duplicate, and otherwise nil. ctx
 // is the context that Begin returned.
 func Duplicate(ctx context.Context) *DuplicateError {

@@ -11,9 +11,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
-// FailoverFactory is an alias for "failover" in a list of plugins. It is the class name of the failover
+// failoverFactory is an alias for "failover" in a list of plugins. It is the class name of the failover
 // plugin of the Java product Interlok, so that plugin lists written for Interlok keep working.
-const FailoverFactory = "com.adaptris.failover.plugin.FailoverInterlokPluginFactory"
+const failoverFactory = "com.adaptris.failover.plugin.FailoverInterlokPluginFactory"
 
 // PluginConfig is what a Factory receives to create a plugin.
 type PluginConfig struct {
@@ -105,13 +105,13 @@ func lookUp(name string, extraNames []string) (Factory, error) {
 	return nil, &UnknownError{Name: name, Known: slices.Compact(known)}
 }
 
-// split returns the names in a comma-separated list of plugins, each once. It replaces FailoverFactory by
+// split returns the names in a comma-separated list of plugins, each once. It replaces failoverFactory by
 // "failover".
 func split(names string) []string {
 	var list []string
 	for name := range strings.SplitSeq(names, ",") {
 		name = strings.TrimSpace(name)
-		if name == FailoverFactory {
+		if name == failoverFactory {
 			name = "failover"
 		}
 		if name != "" && !slices.Contains(list, name) {

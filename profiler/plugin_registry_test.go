@@ -8,6 +8,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
+// failoverFactory is the name that the plugin "failover" has in the settings of Interlok.
+const failoverFactory = "com.adaptris.failover.plugin.FailoverInterlokPluginFactory"
+
 func TestRegistry(t *testing.T) {
 	profiler.RestoreRegistryAfter(t)
 
@@ -47,7 +50,7 @@ func TestRegistry(t *testing.T) {
 		{"", "", nil},
 		{"test-good", "", []profiler.Plugin{made}},
 		{" failover , test-good,failover,", "", []profiler.Plugin{given, made}},
-		{profiler.FailoverFactory + ",failover", "", []profiler.Plugin{given}},
+		{failoverFactory + ",failover", "", []profiler.Plugin{given}},
 		{"test-good,otel", `open plugin "otel": no such plugin; known are failover, test-bad, test-good, test-none`, nil},
 		{"test-bad", `open plugin "test-bad": no disk`, nil},
 		{"test-none", "factory returned neither a plugin nor an error", nil},
@@ -73,7 +76,7 @@ func TestRegistry(t *testing.T) {
 
 func TestFailoverNeedsAnInstance(t *testing.T) {
 	t.Setenv("INTERLOK_HA_SOCKET", "")
-	_, open := profiler.Open(profiler.FailoverFactory, profiler.PluginConfig{})
+	_, open := profiler.Open(failoverFactory, profiler.PluginConfig{})
 	_, list := profiler.Inherited(t.Context())
 	for _, err := range []error{open, list} {
 		if err == nil || !strings.Contains(err.Error(), "interlok-ha run -- PROGRAM") {
