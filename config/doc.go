@@ -2,6 +2,8 @@
 // adp-profiler.properties beside it), INTERLOK_HA_* variables and --set arguments. Each of those sources overrides
 // those before it, and all override the built-in defaults.
 //
+// A program fills a [Source], calls [Load], and reads the fields of [Settings]. An error of Load is a [Faults].
+//
 // In the design of Interlok's failover, this package is the configuration. It reads Interlok's own files unchanged:
 // failover.group, failover.port, failover.delay and failover.retries configure the heartbeats, and ehcache.xml
 // configures FAILOVER_CACHE. The program [examples/parts] wires all parts of the design by hand.

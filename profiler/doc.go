@@ -2,6 +2,9 @@
 // Interlok's failover: the hooks around workflow, service and producer, which write the state of each message to
 // FAILOVER_CACHE. It needs nothing but the standard library.
 //
+// Most programs need five names, in this order: [Connect], [Profiler.Workflow], [Step.Deliver], [Effect] and
+// [Permanent].
+//
 // A program that is started with `interlok-ha run -- PROGRAM` calls [Connect], passes each message to [Step.Deliver],
 // and puts each action outside the program, which Interlok calls a producer, into an [Effect]:
 //
