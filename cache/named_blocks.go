@@ -6,7 +6,9 @@ import (
 	"sync"
 )
 
-// Blocks divides a cache into parts of up to 256 entries. An entry stays in its block until it is removed. So a reader
+// Blocks is for the callers of [Named.Blocks], and programs do not need it.
+//
+// It divides a cache into parts of up to 256 entries. An entry stays in its block until it is removed. So a reader
 // can summarise each block, and later read only the blocks that have changed or that matter to it.
 type Blocks struct {
 	// Versions has a number for each block, which changes whenever an entry of the block does. A block with the version
@@ -17,7 +19,8 @@ type Blocks struct {
 	table *table // stays the same if a snapshot replaces the copy, so that no entry is visited twice
 }
 
-// Blocks returns the blocks that the cache has now.
+// Blocks is called by the engine of workflows and the instance, and programs do not need it. It returns the blocks that
+// the cache has now.
 func (n *Named) Blocks() Blocks {
 	n.cache.mu.Lock()
 	defer n.cache.mu.Unlock()
@@ -131,8 +134,8 @@ func (b Blocks) Peek(key string) (Entry, bool) {
 	return e, true
 }
 
-// RunWorkflows returns the names of the workflows that have runs in this cache, that is, each NAME for which a key
-// begins with flow/NAME/. It does not scan the entries.
+// RunWorkflows is called by the instance, and programs do not need it. It returns the names of the workflows that have
+// runs in this cache, that is, each NAME for which a key begins with flow/NAME/. It does not scan the entries.
 func (n *Named) RunWorkflows() []string {
 	n.cache.mu.Lock()
 	defer n.cache.mu.Unlock()

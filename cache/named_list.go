@@ -16,8 +16,8 @@ const (
 	walkBatchBytes   = 1 << 20
 )
 
-// WalkOrder returns an id for the order in which [Named.Walk] visits entries. The order changes with each
-// start of the process.
+// WalkOrder is called by the instance, and programs do not need it. It returns an id for the order in which
+// [Named.Walk] visits entries. The order changes with each start of the process.
 func WalkOrder() string {
 	return hex.EncodeToString(binary.BigEndian.AppendUint64(nil, hashOf("")))
 }
@@ -54,9 +54,10 @@ func (n *Named) WalkInFlight(after string, each func(*Entry) bool) {
 	n.WalkInFlightExcept(after, func([]byte) bool { return false }, each)
 }
 
-// WalkInFlightExcept is like [Named.WalkInFlight], but neither sorts, copies nor visits the entries for whose value
-// skip returns true. The cache may be locked while skip runs, so skip must be quick, must not call the cache, and must
-// neither change nor retain the value.
+// WalkInFlightExcept is called by package mirror, the engine of workflows and the instance, and programs do not need
+// it. It is like [Named.WalkInFlight], but neither sorts, copies nor visits the entries for whose value skip returns
+// true. The cache may be locked while skip runs, so skip must be quick, must not call the cache, and must neither
+// change nor retain the value.
 func (n *Named) WalkInFlightExcept(after string, skip func(value []byte) bool, each func(*Entry) bool) {
 	var found []bucket
 	n.cache.mu.Lock()
@@ -222,8 +223,9 @@ func (o *divergedEntry) toPublicEntry(now int64) Entry {
 	}
 }
 
-// InFlightKeys returns the keys of the entries in flight, in no particular order. It is much cheaper than
-// [Named.WalkInFlight]. A key with an uncommitted write is listed if it is in flight before or after that write.
+// InFlightKeys is called by the instance, and programs do not need it. It returns the keys of the entries in flight, in
+// no particular order. It is much cheaper than [Named.WalkInFlight]. A key with an uncommitted write is listed if it is
+// in flight before or after that write.
 func (n *Named) InFlightKeys() []string {
 	n.cache.mu.Lock()
 	defer n.cache.mu.Unlock()
@@ -249,8 +251,8 @@ func (n *Named) inFlightKeys() []string {
 	return keys
 }
 
-// KeysWithPrefix returns the keys that begin with prefix, committed or not, in no particular order. It looks at all
-// keys, but at no value.
+// KeysWithPrefix is called by the engine of workflows, and programs do not need it. It returns the keys that begin with
+// prefix, committed or not, in no particular order. It looks at all keys, but at no value.
 func (n *Named) KeysWithPrefix(prefix string) (keys []string) {
 	n.cache.mu.Lock()
 	defer n.cache.mu.Unlock()
@@ -263,7 +265,9 @@ func (n *Named) KeysWithPrefix(prefix string) (keys []string) {
 	return keys
 }
 
-// FlightCursor is the position of one reader of [Named.FlightChanges]. The zero value has read nothing.
+// FlightCursor is for the instance and the engine of workflows, and programs do not need it.
+//
+// It is the position of one reader of [Named.FlightChanges]. The zero value has read nothing.
 type FlightCursor struct {
 	log             *inFlightChangeLog
 	reportedKeys    int      // number of keys of the log that were reported

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// ReserveForMessages sets Reserve in Config.Maps while the cache is in use. Without Config.Maps it does nothing.
+// ReserveForMessages is called by package ha, and programs do not need it. It sets Reserve in Config.Maps while the
+// cache is in use. Without Config.Maps it does nothing.
 func (n *Named) ReserveForMessages() {
 	n.cache.mu.Lock()
 	defer n.cache.mu.Unlock()
@@ -33,15 +34,16 @@ type MapLoss struct {
 	Age   time.Duration // time since the last one
 }
 
-// Message is like [Named.Get] for the message with this id. With Config.Maps it may be stored under another key.
+// Message is called by package mirror, the engine of workflows and the instance, and programs do not need it. It is
+// like [Named.Get] for the message with this id. With Config.Maps it may be stored under another key.
 func (n *Named) Message(id string) (Entry, bool) {
 	n.cache.mu.Lock()
 	defer n.cache.mu.Unlock()
 	return n.get(n.table().messageKey(id))
 }
 
-// MessageLimits returns how many finished messages the cache keeps, or 0 for any number, and how many bytes of memory
-// all entries may take.
+// MessageLimits is called by package mirror, and programs do not need it. It returns how many finished messages the
+// cache keeps, or 0 for any number, and how many bytes of memory all entries may take.
 func (n *Named) MessageLimits() (count int, memory int64) {
 	n.cache.mu.Lock()
 	defer n.cache.mu.Unlock()
@@ -49,7 +51,8 @@ func (n *Named) MessageLimits() (count int, memory int64) {
 	return cmp.Or(t.maxMessages, t.spec.MaxEntries), n.cache.sharedMemoryLimit
 }
 
-// HasMessage reports whether [Named.Message] would find the message. It does not copy one that is in flight.
+// HasMessage is called by package mirror and the engine of workflows, and programs do not need it. It reports whether
+// [Named.Message] would find the message. It does not copy one that is in flight.
 func (n *Named) HasMessage(id string) bool {
 	n.cache.mu.Lock()
 	defer n.cache.mu.Unlock()
@@ -63,8 +66,9 @@ func (n *Named) HasMessage(id string) bool {
 	return ok
 }
 
-// Replaces reports whether a write of this value under this key would overwrite an existing value. With Config.Maps, a
-// map's entry and a message may have the same key. Both are then kept, so neither replaces the other.
+// Replaces is called by the instance, and programs do not need it. It reports whether a write of this value under this
+// key would overwrite an existing value. With Config.Maps, a map's entry and a message may have the same key. Both are
+// then kept, so neither replaces the other.
 func (n *Named) Replaces(key string, value []byte) bool {
 	n.cache.mu.Lock()
 	defer n.cache.mu.Unlock()
@@ -78,8 +82,9 @@ func (n *Named) Replaces(key string, value []byte) bool {
 	return ok && !t.isMessage(key, e.Value)
 }
 
-// Map returns a view of this cache that has only the entries of a map, and no messages; see [Maps]. Its Watch can
-// still report the eviction or removal of a key that the view does not have.
+// Map is called by package ha, and programs do not need it. It returns a view of this cache that has only the entries
+// of a map, and no messages; see [Maps]. Its Watch can still report the eviction or removal of a key that the view does
+// not have.
 func (n *Named) Map() *Named { return &Named{cache: n.cache, name: n.name, isMap: true} }
 
 // hidesMessage reports whether the value is a message that this view of a map leaves out.

@@ -54,12 +54,12 @@ func (b *Beacon) open() (beacon.Conn, error) {
 	})
 }
 
-// SetAbout publishes a text about this instance by gossip. Other instances read it with [Cache.About]. Only
-// the first 200 bytes are sent.
+// SetAbout is called by the instance, and programs do not need it. It publishes a text about this instance by gossip.
+// Other instances read it with [Cache.About]. Only the first 200 bytes are sent.
 func (c *Cache) SetAbout(text string) { c.gossip.SetAbout(text) }
 
-// About returns the text that another instance has set with SetAbout, or "". If the cluster has no secret
-// key, anybody on the network can forge this text.
+// About is called by the instance, and programs do not need it. It returns the text that another instance has set with
+// SetAbout, or "". If the cluster has no secret key, anybody on the network can forge this text.
 func (c *Cache) About(id InstanceID) string { return c.gossip.About(id) }
 
 // gossipRole returns what this instance advertises by gossip. A master sends its own term, and a slave sends the term

@@ -22,9 +22,10 @@ const (
 	ofMachine
 )
 
-// Compared returns the settings that this instance uses and that are normally the same on its peers, each in a
-// canonical spelling. An unset setting has an empty value. Commands and URLs are returned in secret, because they can
-// contain passwords. Unlike with [Settings.Shared], a difference may be intended.
+// Compared is called by the instance, and programs do not need it. It returns the settings that this instance uses and
+// that are normally the same on its peers, each in a canonical spelling. An unset setting has an empty value. Commands
+// and URLs are returned in secret, because they can contain passwords. Unlike with [Settings.Shared], a difference may
+// be intended.
 func (s *Settings) Compared() (plain, secret map[string]string) {
 	plain = map[string]string{}
 	secret = map[string]string{}

@@ -37,8 +37,9 @@ func (s *Settings) File() string {
 	return s.loaded.src.File
 }
 
-// Edited reads [Settings.File] again, and returns the keys that now have another value. A key that the environment or
-// --set overrides is not among them. It returns an error if [Load] would reject the edited file.
+// Edited is called by the instance, and programs do not need it. It reads [Settings.File] again, and returns the keys
+// that now have another value. A key that the environment or --set overrides is not among them. It returns an error if
+// [Load] would reject the edited file.
 func (s *Settings) Edited() (keys []string, err error) {
 	if s.loaded == nil {
 		return nil, nil

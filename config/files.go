@@ -20,8 +20,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
-// Keygen generates a shared key for failover.key or a key file. It reads 32 bytes from the given source,
-// normally crypto/rand.Reader, and fails only if that read fails.
+// Keygen is called by the command interlok-ha, and programs do not need it. It generates a shared key for failover.key
+// or a key file. It reads 32 bytes from the given source, normally crypto/rand.Reader, and fails only if that read
+// fails.
 func Keygen(random io.Reader) (string, error) {
 	var b Secret
 	if _, err := io.ReadFull(random, b[:]); err != nil {
@@ -191,19 +192,23 @@ func exists(name string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// KeyFile returns the path of the file with the shared keys, or "" if there is none.
+// KeyFile is called by the command interlok-ha and the instance, and programs do not need it. It returns the path of
+// the file with the shared keys, or "" if there is none.
 func (s *Settings) KeyFile() string { return s.keyFile }
 
-// TokenFile returns the path of the file with the bearer token of the HTTP API, or "" if there is none.
+// TokenFile is called by the command interlok-ha and the instance, and programs do not need it. It returns the path of
+// the file with the bearer token of the HTTP API, or "" if there is none.
 func (s *Settings) TokenFile() string { return s.tokenFile }
 
-// RereadKeys reads the key file again, validates it as [Load] does, and returns the shared keys. It does not
-// change the settings. The error names the file and says what to do.
+// RereadKeys is called by the instance, and programs do not need it. It reads the key file again, validates it as
+// [Load] does, and returns the shared keys. It does not change the settings. The error names the file and says what to
+// do.
 func (s *Settings) RereadKeys() ([]Secret, error) {
 	return reread("keys", "failover.key.file", s.keyFile, readKeyFile)
 }
 
-// RereadToken reads the HTTP API's token file again, validates it as [Load] does, and returns the token.
+// RereadToken is called by the instance, and programs do not need it. It reads the HTTP API's token file again,
+// validates it as [Load] does, and returns the token.
 func (s *Settings) RereadToken() (string, error) {
 	return reread("token", "failover.admin.token.file", s.tokenFile, readTokenFile)
 }

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// Shared returns the settings that have to be the same on all instances, each in a canonical spelling. The result
-// contains no secret, and fits into a datagram. An instance that never becomes master leaves out the settings of the
-// service.
+// Shared is called by the command interlok-ha and the instance, and programs do not need it. It returns the settings
+// that have to be the same on all instances, each in a canonical spelling. The result contains no secret, and fits into
+// a datagram. An instance that never becomes master leaves out the settings of the service.
 func (s *Settings) Shared() map[string]string {
 	list := func(items []string) string {
 		text := strings.Join(slices.Sorted(slices.Values(items)), ";")

@@ -8,8 +8,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/probe"
 )
 
-// CheckState returns the error that [New] would return for the current user because of the instance's state directory,
-// or of another state directory in the same parent. It changes nothing on the disk.
+// CheckState is called by the command interlok-ha, and programs do not need it. It returns the error that [New] would
+// return for the current user because of the instance's state directory, or of another state directory in the same
+// parent. It changes nothing on the disk.
 func CheckState(s *config.Settings) error { return nameAndDirOf(s).Check() }
 
 // answerDoctor makes the heartbeat sockets answer the probes of `interlok-ha doctor` on the peers' machines. It does

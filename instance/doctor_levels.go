@@ -16,9 +16,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/listen"
 )
 
-// CheckReleases returns, by the names of the peers, the errors with which [Node.Run] would refuse to start beside them.
-// It asks the peers whose caches have the given addresses. Without failover.peers, it finds the addresses in the
-// heartbeats of the multicast group. A silent peer gives no error.
+// CheckReleases is called by the command interlok-ha, and programs do not need it. It returns, by the names of the
+// peers, the errors with which [Node.Run] would refuse to start beside them. It asks the peers whose caches have the
+// given addresses. Without failover.peers, it finds the addresses in the heartbeats of the multicast group. A silent
+// peer gives no error.
 func CheckReleases(ctx context.Context, s *config.Settings, caches []netip.AddrPort) map[string]error {
 	if s.Design == config.Design33 {
 		return nil

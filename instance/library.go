@@ -71,13 +71,13 @@ func (m *Master) Settle(id string, s mirror.State) error { return m.node.mirror.
 // there. Once mastership has ended, a write fails with cache.ErrNotMaster.
 func (m *Master) Cache(name string) (*cache.Named, error) { return m.node.Cache(name) }
 
-// Linger lets the present call of the work function take as long as it needs in a planned handover. When
-// failover.workload.stop.timeout is over, [Master.Context] still ends, but the handover goes on waiting for the
-// function. The time limit after a loss of mastership still applies.
+// Linger is called by package ha, and programs do not need it. It lets the present call of the work function take as
+// long as it needs in a planned handover. When failover.workload.stop.timeout is over, [Master.Context] still ends, but
+// the handover goes on waiting for the function. The time limit after a loss of mastership still applies.
 func (m *Master) Linger() { m.term.Linger() }
 
-// Stopping declares that the work function accepts no more work, and is about to return. From then on the status
-// reports that the service does not work.
+// Stopping is called by package ha, and programs do not need it. It declares that the work function accepts no more
+// work, and is about to return. From then on the status reports that the service does not work.
 func (m *Master) Stopping() { m.term.Stopping() }
 
 // Profiler returns the running profiler, which is the same in every term. Create a workflow with it, and pass each
@@ -93,11 +93,12 @@ func (n *Node) Profiler() *profiler.Profiler {
 // ID returns the id that this instance has in the status. Each start has a new one.
 func (n *Node) ID() string { return n.id.String() }
 
-// CaughtUp reports whether this instance is master, or has received all entries that its master had when it connected.
+// CaughtUp is called by package ha, and programs do not need it. It reports whether this instance is master, or has
+// received all entries that its master had when it connected.
 func (n *Node) CaughtUp() bool { return n.cache.CaughtUp() }
 
-// Greeting returns the Config.Greeting of the master with this id, which [Node.Status] has. It is empty until this
-// instance has connected to that master's cache.
+// Greeting is called by package ha, and programs do not need it. It returns the Config.Greeting of the master with this
+// id, which [Node.Status] has. It is empty until this instance has connected to that master's cache.
 func (n *Node) Greeting(id string) string {
 	var master cache.InstanceID
 	raw, _ := hex.DecodeString(id) // an invalid id matches no instance
@@ -105,7 +106,8 @@ func (n *Node) Greeting(id string) string {
 	return n.cache.Greeting(master)
 }
 
-// SlaveGreetings returns the Config.Greeting of each slave that is connected to this master and has sent one.
+// SlaveGreetings is called by package ha, and programs do not need it. It returns the Config.Greeting of each slave
+// that is connected to this master and has sent one.
 func (n *Node) SlaveGreetings() []string { return n.cache.SlaveGreetings() }
 
 // abortWait limits how long an abort waits for its error message to be written.

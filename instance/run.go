@@ -182,9 +182,9 @@ func withoutSecrets(environ []string) []string {
 	})
 }
 
-// CheckHere returns warnings about valid settings that would fail on this machine. It also warns if this
-// instance has so many votes that a second one with the same settings could not vote. These are not errors,
-// because the settings may be meant for another machine.
+// CheckHere is called by the command interlok-ha, and few programs need it. It returns warnings about valid settings
+// that would fail on this machine. It also warns if this instance has so many votes that a second one with the same
+// settings could not vote. These are not errors, because the settings may be meant for another machine.
 func CheckHere(s *config.Settings) (warnings []setting.Warning) {
 	warn := func(when bool, key, text string, args ...any) {
 		if when {

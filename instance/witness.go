@@ -24,8 +24,9 @@ import (
 
 const witnessKey = "failover.witness"
 
-// OpenWitness returns a client for the witness, a database that has one vote in elections. The setting
-// failover.witness has its URL. OpenWitness does not connect yet. Its errors have the type [config.Faults].
+// OpenWitness is called by the command interlok-ha, and few programs need it. It returns a client for the witness, a
+// database that has one vote in elections. The setting failover.witness has its URL. OpenWitness does not connect yet.
+// Its errors have the type [config.Faults].
 func OpenWitness(s *config.Settings) (store witness.Store, err error) {
 	name := s.Cluster
 	// Each value of failover.generation has its own row in the database, because its epochs begin at 1 again.

@@ -35,7 +35,7 @@ func Fence() StepOption { return func(s *Step) { s.fenced = true } }
 // know of the step.
 func Alone() StepOption { return func(s *Step) { s.alone = true } }
 
-// Fenced reports whether the step was made with [Fence].
+// Fenced is called by the adapters, and programs do not need it. It reports whether the step was made with [Fence].
 func (s *Step) Fenced() bool { return s != nil && s.fenced }
 
 // enterUnhosted begins a fenced step that no running workflow can record. m is the message that it would belong to, or

@@ -29,8 +29,8 @@ func (k Kind) String() string {
 	return kindNames[0]
 }
 
-// ParseKind returns the kind with the given name, which may be in capital or small letters. For an
-// unknown name it returns 0.
+// ParseKind is called by package mirror, the command interlok-ha and the instance, and programs do not need it. It
+// returns the kind with the given name, which may be in capital or small letters. For an unknown name it returns 0.
 func ParseKind(name string) Kind {
 	return Kind(max(0, slices.Index(kindNames[:], strings.ToUpper(name))))
 }

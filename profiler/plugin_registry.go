@@ -59,8 +59,9 @@ func (e *UnknownError) Error() string {
 	return fmt.Sprintf("profiler: cannot open plugin %q: no such plugin; %s", e.Name, e.Instead())
 }
 
-// Instead returns a hint for the user that lists the available plugins. If the unknown plugin is "otel", the
-// hint also says which package to import. For "failover" it says how to start an instance.
+// Instead is called by the instance, and programs do not need it. It returns a hint for the user that lists the
+// available plugins. If the unknown plugin is "otel", the hint also says which package to import. For "failover" it
+// says how to start an instance.
 func (e *UnknownError) Instead() string {
 	if e.Name == "failover" {
 		return needsInstance
@@ -73,8 +74,9 @@ func (e *UnknownError) Instead() string {
 	return text
 }
 
-// Check validates a comma-separated list of plugin names without creating the plugins. It returns an
-// [*UnknownError] for the first name that is neither registered nor passed as a further argument.
+// Check is called by the instance, and programs do not need it. It validates a comma-separated list of plugin names
+// without creating the plugins. It returns an [*UnknownError] for the first name that is neither registered nor passed
+// as a further argument.
 func Check(names string, given ...string) error {
 	for _, name := range split(names) {
 		if _, err := lookUp(name, given); err != nil && !slices.Contains(given, name) {

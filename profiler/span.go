@@ -141,8 +141,9 @@ func (sp Span) End(err *error) {
 	}
 }
 
-// EndAfter reports the end of a step that was timed elsewhere, as in another process. The step has failed unless err
-// is nil. The plugins receive took as [Event].Took, where 0 means that the time is unknown.
+// EndAfter is called by the engine of workflows and the instance, and programs do not need it. It reports the end of a
+// step that was timed elsewhere, as in another process. The step has failed unless err is nil. The plugins receive took
+// as [Event].Took, where 0 means that the time is unknown.
 func (sp Span) EndAfter(took time.Duration, err error) {
 	r := sp.run
 	if r == nil {

@@ -218,5 +218,6 @@ func (p *Profiler) listed(id string) *message {
 	return sh.open[id]
 }
 
-// Running reports whether a workflow is processing the message with the given id. It leaves out [Step.Deliver].
+// Running is called by the instance, and programs do not need it. It reports whether a workflow is processing the
+// message with the given id. It leaves out [Step.Deliver].
 func (p *Profiler) Running(id string) bool { return p != nil && p.listed(id) != nil }

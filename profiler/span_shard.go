@@ -154,9 +154,9 @@ func (sh *shard) rememberFailure(id string, attempt uint16) {
 	sh.failed[id] = attempt
 }
 
-// Room reports whether the profiler can accept an event for the message with the given id right now. A server
-// can use it to reject requests under overload, before its steps would wait ([Block]) or lose events
-// ([Drop]).
+// Room is called by the instance, and programs do not need it. It reports whether the profiler can accept an event for
+// the message with the given id right now. A server can use it to reject requests under overload, before its steps
+// would wait ([Block]) or lose events ([Drop]).
 func (p *Profiler) Room(id string) bool {
 	if p == nil {
 		return true
