@@ -3,11 +3,13 @@ package runs
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
@@ -15,12 +17,41 @@ import (
 // workflow has chosen to undo its work when it is cancelled, the first cancel only reaches it as an error, and the run
 // ends by itself. A second cancel ends it at once.
 func (e *Engine) Cancel(ctx context.Context, n flowapi.Run) error {
+	return e.operate(ctx, n, (*term).cancelForOperator)
+}
+
+// CancelForSlave is like Cancel, but refuses a run that has compensations, or whose descendants have some. A script may
+// send its cancel from every machine, and the second one to arrive would cut off those compensations. Even the first
+// one is refused, because the master's own may follow.
+func (e *Engine) CancelForSlave(ctx context.Context, n flowapi.Run) error {
 	return e.operate(ctx, n, func(t *term, rec *Record) (*run, error) {
-		did, err := t.cancelTree(rec, rec.Cancelling || rec.State == flowapi.Cancelled)
-		if !did && err == nil {
-			err = refuse(keyOf(n), rec, "it has ended already")
+		if t.mayCompensate(rec) {
+			detail := fmt.Sprintf("the run %.200q or a child has compensations, which a second cancel would cut off, "+
+				"so a slave does not pass this cancel on", keyOf(n))
+			return nil, apierror.New(admin.KindNotMaster, detail, "run it on the master "+e.cfg.Instance)
 		}
-		return t.runs[keyOf(n)], e.cfg.toAPIError(err)
+		return t.cancelForOperator(rec)
+	})
+}
+
+// cancelForOperator is the change that Cancel makes. It returns the run whose changes have to be committed, or nil.
+func (t *term) cancelForOperator(rec *Record) (*run, error) {
+	did, err := t.cancelTree(rec, rec.Cancelling || rec.State == flowapi.Cancelled)
+	if !did && err == nil {
+		err = refuse(rec.Message.ID, rec, "it has ended already")
+	}
+	return t.runs[rec.Message.ID], t.cfg.toAPIError(err)
+}
+
+// mayCompensate reports whether a run or a descendant has not ended, and undoes its work after a cancel.
+func (t *term) mayCompensate(rec *Record) bool {
+	if rec.pinned() && rec.Compensates {
+		return true
+	}
+
+	return slices.ContainsFunc(t.store.children(rec), func(c *child) bool {
+		descendant, _ := t.newestRecord(c.key)
+		return descendant != nil && t.mayCompensate(descendant)
 	})
 }
 

@@ -103,7 +103,7 @@ func (f Forwarder) Retry(ctx context.Context, of admin.MessageRef) (admin.Messag
 	return o.Message, err
 }
 
-// Cancel is like [API.Cancel] on the master.
+// Cancel is like [API.Cancel] on the master. On a slave it refuses a run with compensations, unless of.Once is set.
 func (f Forwarder) Cancel(ctx context.Context, of admin.MessageRef) (admin.Message, error) {
 	o, err := f.onMaster(ctx, changeOf(opCancel, of))
 	o.Message.ChangedBy = o.Master
@@ -241,7 +241,11 @@ func (f Forwarder) apply(ctx context.Context, c forwardedChange) (o outcome, err
 	case opRetry:
 		o.Message, err = f.API.Retry(ctx, c.ref())
 	case opCancel:
-		o.Message, err = f.API.Cancel(ctx, c.ref())
+		cancelRun := f.cfg.Runs.Cancel
+		if c.From != "" {
+			cancelRun = f.cfg.Runs.CancelForSlave
+		}
+		o.Message, err = f.cancel(ctx, c.ref(), cancelRun)
 	case opAcknowledge:
 		o.Cleared, err = f.API.AcknowledgeMessages(ctx, c.Keys)
 	default:

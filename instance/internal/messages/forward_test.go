@@ -10,6 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
 // callFunc is the type of Forwarder.Call.
@@ -103,5 +104,32 @@ func TestMasterThatAcceptsNoChangesIsNamed(t *testing.T) {
 		if e, _ := errors.AsType[*admin.Error](err); !strings.Contains(e.Mend, hint) {
 			t.Errorf("the hint is %q, want one with %q", e.Mend, hint)
 		}
+	}
+}
+
+// A script on every machine cancels the same id. The master's own cancel may come first or last.
+func TestCancelOnEveryMachineKeepsTheCompensations(t *testing.T) {
+	for _, id := range []string{childID, "top"} {
+		t.Run(id, func(t *testing.T) {
+			m := newMaster(t)
+			slave := m.onSlave(m.serve)
+			saga := flowapi.Policy{RaiseCancelled: true}
+			m.play(m.family(), flowapi.Report{Op: flowapi.OpBegin, Step: "book#1", Policy: saga},
+				flowapi.Report{Op: flowapi.OpComplete, Step: "book#1", Policy: saga})
+
+			_, err := slave.Cancel(t.Context(), admin.MessageRef{ID: id})
+			m.refuses(err, admin.KindNotMaster, "compensations")
+			_, err = m.Cancel(t.Context(), admin.MessageRef{ID: id})
+			m.must(err)
+			_, err = slave.Cancel(t.Context(), admin.MessageRef{ID: id})
+			m.refuses(err, admin.KindNotMaster, "compensations")
+
+			// The dashboard's cancel is safe to repeat, so a slave passes it on.
+			_, err = slave.Cancel(t.Context(), admin.MessageRef{ID: childID, Once: true})
+			m.must(err)
+			if got := m.show(childID, true).State; got != admin.MessageRunning {
+				t.Errorf("the run with compensations has the state %s, want running", got)
+			}
+		})
 	}
 }
