@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
@@ -55,8 +56,8 @@ func (s *stopSignal) await(instance ledger.Caller) {
 // refused. The program keeps receiving the message until that signal. Without the wait, the source would use up its
 // limit of deliveries for that message.
 func (a *attempt) delayRefusal(ctx context.Context) {
-	// The stop waits for a surrounding delivery or request, so a pause inside one would only delay the stop.
-	if ctx.Value(attemptKey{}) != nil || keylessOf(ctx) != nil || isCalledByHandler() {
+	// The stop waits for a surrounding delivery, request or durable step, so a pause inside one would only delay it.
+	if isInsideAwaitedWork(ctx) || isCalledByHandler() {
 		return
 	}
 
@@ -64,6 +65,11 @@ func (a *attempt) delayRefusal(ctx context.Context) {
 	case <-a.workflow.profiler.deliveries.stopSignal.watch(a.caller):
 	case <-ctx.Done():
 	}
+}
+
+// isInsideAwaitedWork reports whether ctx belongs to work that a planned stop waits for.
+func isInsideAwaitedWork(ctx context.Context) bool {
+	return ctx.Value(attemptKey{}) != nil || keylessOf(ctx) != nil || ctx.Value(delivery.FlowStepKey{}) != nil
 }
 
 // isCalledByHandler reports whether the calling goroutine runs a handler or an effect. The context cannot tell that if
