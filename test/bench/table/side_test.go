@@ -97,7 +97,23 @@ func (s *side) play(l turn.Load) sample {
 
 	result.peak = after.memory + result.CommandMemory
 	result.used = usage{after.cpu - before.cpu, after.written - before.written, result.peak - before.memory}
+
+	s.awaitIdle()
 	return result
+}
+
+// awaitIdle waits until the side uses less than a quarter of a core, or the limit has passed. Otherwise the next side
+// would share the processors with what a turn has left to do. A JVM, for example, goes on compiling.
+func (s *side) awaitIdle() {
+	const window, limit = 20 * time.Millisecond, 2 * time.Second
+
+	for end := time.Now().Add(limit); time.Now().Before(end); {
+		before := usageOf(s.roots).cpu
+		time.Sleep(window)
+		if usageOf(s.roots).cpu-before < window/4 {
+			return
+		}
+	}
 }
 
 // warmUp plays a turn that does not count, before the first size of a row.
