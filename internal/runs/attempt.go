@@ -32,6 +32,9 @@ type attempt struct {
 	cancelled map[string]bool
 	aliases   []string // the hashes that abbreviate overlong idempotency keys of its steps; see chain.go
 
+	// hasReturnedCancelled is true once the function has received the run's cancellation, and has returned.
+	hasReturnedCancelled bool
+
 	// lastTimeouts has the waits whose timeouts the program may withdraw, by slot; see flowapi.Task.Timeouts.
 	lastTimeouts map[string]*step
 	// replacements has, for each signal whose value did not fit the type that the workflow expects, the later signals

@@ -192,7 +192,6 @@ func (s store) children(rec *Record) (all []*child) {
 
 	bySignal := map[string]*child{}
 	failures := unhandledErrors{}
-	var cancels []string // the steps and waits that have received a cancel
 	for _, e := range events {
 		if e.Type == EventCompleted {
 			if c := bySignal[signalOf(rec.stepKey(e.Step))]; c != nil {
@@ -206,8 +205,6 @@ func (s store) children(rec *Record) (all []*child) {
 			all = append(all, bySignal[e.Step])
 		case e.Type == EventChild:
 			c.mayBeObsolete = false
-		case e.Type == EventError && e.Error == flowapi.CancelledText:
-			cancels = append(cancels, e.Step)
 		case c == nil: // the event concerns no child
 		case e.Type == EventRecalled:
 			c.ended = false
@@ -229,9 +226,9 @@ func (s store) children(rec *Record) (all []*child) {
 	}
 
 	// The parent may never have waited for a child that failed. A retry leaves such a child alone if the parent has
-	// failed, or has already reacted to a cancel by compensating.
-	hasCompensated := slices.ContainsFunc(cancels, handled)
-	needless := rec.State == flowapi.Failed || hasCompensated
+	// failed, or will receive its cancel again.
+	keepsCancel := KeepsCancel(events)
+	needless := rec.State == flowapi.Failed || keepsCancel
 	for _, c := range all {
 		c.handled = slices.ContainsFunc(c.waits, handled) || (needless && len(c.waits) == 0)
 	}
@@ -239,7 +236,7 @@ func (s store) children(rec *Record) (all []*child) {
 	// A parent that has failed at the error of one child may not have reached its waits for the others. Those with
 	// order keys are retried together with that child, because a later retry would put them behind newer runs.
 	hasStoppedParent := func(c *child) bool { return len(c.waits) > 0 && c.failed && !c.handled }
-	if needless && !hasCompensated && slices.ContainsFunc(all, hasStoppedParent) {
+	if needless && !keepsCancel && slices.ContainsFunc(all, hasStoppedParent) {
 		for _, c := range all {
 			if c.failed && len(c.waits) == 0 && s.hasFailedInOrder(c.key) {
 				c.handled = false

@@ -20,7 +20,9 @@ type uncommittedEnd struct {
 
 // finish ends a run whose record is loaded. The callers of Wait receive the outcome once the end is committed.
 func (t *term) finish(r *run, o flowapi.Outcome) {
+	last := Event{Type: o.State, Instance: t.cfg.Instance, Error: o.Error}
 	if a := r.attempt; a != nil {
+		last.Returned = a.hasReturnedCancelled
 		t.abandon(a)
 	}
 
@@ -47,7 +49,7 @@ func (t *term) finish(r *run, o flowapi.Outcome) {
 		rec.Unsure = t.cfg.Cache.Pos().Epoch
 	}
 
-	t.record(r, Event{Type: o.State, Instance: t.cfg.Instance, Error: o.Error})
+	t.record(r, last)
 	r.span.end(o.Error)
 	if o.State == flowapi.GivenUp {
 		t.cfg.Log.Warn().Str("run", r.key).Str("reason", o.Error).Msg("A run of a workflow was given up")

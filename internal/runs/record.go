@@ -130,6 +130,11 @@ type Event struct {
 	Awaits    []string        `json:"awaits,omitempty"`  // the signals that can end a sleep; see truncateSignals
 	Skipped   []string        `json:"skipped,omitempty"` // the signals that did not fit, and that Signal replaces
 	Keyed     bool            `json:"keyed,omitempty"`   // the sender has chosen Key; see looksLikeUnmarkedKey
+
+	// Returned is set in the event "cancelled" if the function has received the cancel and has returned. Without it,
+	// a cancel may have ended the run before the function had called its compensations.
+	Returned bool `json:"returned,omitempty"`
+
 	flowapi.Call
 }
 

@@ -14,13 +14,12 @@ func (a *attempt) replay(events []Event) flowapi.Task {
 		Steps:    map[string]flowapi.Outcome{},
 	}
 
-	failed := unhandledErrors{}
-	unsure := false     // whether a step may have followed an error without leaving a trace, because its master died
+	scope := newRetryScope()
 	var sleeps []string // the sleeps that followed an error; after a retry, their numbers may belong to other sleeps
 	timedOut := map[string]*step{}
 
 	for _, e := range events {
-		failed.note(&e)
+		scope.note(&e)
 		// A stored journal may show that a step has run again after its permanent error, which then no longer counts.
 		if e.leavesOpen() && task.Steps[e.Step].State == flowapi.Failed {
 			delete(task.Steps, e.Step)
@@ -58,19 +57,15 @@ func (a *attempt) replay(events []Event) flowapi.Task {
 			a.step(e.Step).due = e.Until
 		case e.Type == EventSleep:
 			a.step(e.Step).noteSleep(e, a.inbox.total)
-			if failed.precede(e.Step) {
+			if scope.failed.precede(e.Step) {
 				sleeps = append(sleeps, e.Step)
 			}
-		case e.Type == EventInterrupted:
-			unsure = len(failed) > 0
-		case e.Type == flowapi.Failed: // the function has called all steps that follow the error
-			unsure = false
 		case e.Type == EventRetriedNow:
 			a.endPauses()
 		case e.Type == EventRetried:
 			// A retry repeats the steps whose errors the workflow has not handled, and resets the counts of failures.
-			if !unsure && len(failed) > 0 {
-				for slot := range failed {
+			if withdrawn := scope.withdrawn(); len(withdrawn) > 0 {
+				for slot := range withdrawn {
 					delete(task.Steps, slot)
 				}
 				for _, slot := range sleeps {

@@ -161,6 +161,7 @@ func (t *term) applyReport(a *attempt, r flowapi.Report) {
 	case tooLarge != nil:
 		t.giveUp(a, tooLarge.Error())
 	case r.Step == "" && a.endsCancelled(r):
+		a.hasReturnedCancelled = true
 		t.finish(a.run, cancelledOutcome(r.Error))
 	case r.Step == "" && r.Op == flowapi.OpComplete:
 		t.finish(a.run, flowapi.Outcome{State: flowapi.Done, Result: r.Result, Call: r.Call})

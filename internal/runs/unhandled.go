@@ -41,6 +41,36 @@ func (u unhandledErrors) precede(step string) bool {
 	return false
 }
 
+// retryScope follows a journal, and decides which permanent errors a retry withdraws. The replay of a run and the retry
+// of its children both depend on it. If they disagreed, a child could work while its parent no longer waits for it.
+type retryScope struct {
+	failed unhandledErrors
+	// isUnsure is true if a step may have followed an error without leaving a trace, because its master died.
+	isUnsure bool
+}
+
+func newRetryScope() *retryScope { return &retryScope{failed: unhandledErrors{}} }
+
+// note updates s with the next event of a journal.
+func (s *retryScope) note(e *Event) {
+	s.failed.note(e)
+
+	switch {
+	case e.Type == EventInterrupted:
+		s.isUnsure = len(s.failed) > 0
+	case e.Type == flowapi.Failed, e.Returned: // The function has called all steps that follow the error.
+		s.isUnsure = false
+	}
+}
+
+// withdrawn returns the errors that a retry at this point of the journal withdraws, so that their steps run again.
+func (s *retryScope) withdrawn() unhandledErrors {
+	if s.isUnsure {
+		return nil
+	}
+	return s.failed
+}
+
 // began returns when the step of the event began.
 func (e *Event) began() int64 { return cmp.Or(e.Began, e.At-e.TookUs/1000) }
 
@@ -96,26 +126,27 @@ func Handled(events []Event) (slot string) {
 	return slot
 }
 
-// KeepsCancel reports whether a cancelled run has begun its compensations. After a retry, such a run receives the
-// cancel again.
+// KeepsCancel reports whether a cancelled run has begun its compensations, or may have begun them just before a crash.
+// After a retry, such a run receives the cancel again.
 func KeepsCancel(events []Event) bool {
-	failed := unhandledErrors{}
+	scope := newRetryScope()
 	cancelled := map[string]bool{}
+	withdraw := func() {
+		for slot := range scope.withdrawn() {
+			delete(cancelled, slot)
+		}
+	}
+
 	for _, e := range events {
-		failed.note(&e)
+		scope.note(&e)
 		switch {
 		case e.Type == EventError && e.Error == flowapi.CancelledText:
 			cancelled[e.Step] = true
 		case e.Type == EventRetried:
-			for slot := range failed {
-				delete(cancelled, slot)
-			}
-			clear(failed)
+			withdraw()
 		}
 	}
 
-	for slot := range failed {
-		delete(cancelled, slot)
-	}
+	withdraw()
 	return len(cancelled) > 0
 }
