@@ -44,12 +44,8 @@ func parseSteps(b []byte) ([]admin.Step, error) {
 	}
 
 	steps := make([]admin.Step, len(list))
-	names := json.NewDecoder(bytes.NewReader(b))
-	if into == &list {
-		_, _ = names.Token() // skips the opening bracket
-	}
 	for i, raw := range list {
-		if err := parseStep(&steps[i], raw, names); err != nil {
+		if err := parseStep(&steps[i], raw); err != nil {
 			if e, ok := errors.AsType[*admin.Error](err); ok {
 				e.Detail = fmt.Sprintf("steps[%d]: %s", i, e.Detail)
 			}
@@ -70,30 +66,52 @@ var (
 	stepPhases = []string{admin.StepStarted, admin.StepCompleted, admin.StepFailed}
 )
 
-// parseStep decodes and validates one step from raw. To check the field names, it reads the same step again from
-// the decoder p, which must be positioned at its start.
-func parseStep(s *admin.Step, raw []byte, p *json.Decoder) error {
+// parseStep decodes and validates one step.
+func parseStep(s *admin.Step, raw []byte) error {
 	if err := json.Unmarshal(raw, s); err != nil {
 		return admin.Usage(strings.TrimPrefix(err.Error(), "json: "), "")
 	}
-
-	// Reject unknown and duplicate fields, which json.Unmarshal accepts. The loop need not skip nested
-	// values: all known fields are scalars, and it stops at the first unknown one.
-	given := 0       // a bit for each field that was given
-	_, _ = p.Token() // skips the opening brace
-	for p.More() {
-		token, _ := p.Token()
-		name, _ := token.(string)
-		value, _ := p.Token()
-		field := slices.Index(stepFields, name)
-		if field < 0 || given&(1<<field) != 0 || value == nil {
-			return admin.Usage(fmt.Sprintf("the field %.64q is unknown, null, or given twice", name),
-				"known are: "+strings.Join(stepFields, ", "))
-		}
-		given |= 1 << field
+	if wrong := wrongFields(raw); len(wrong) > 0 {
+		return admin.Usage(fmt.Sprintf("the field %.64q is unknown, null, or given twice", slices.Min(wrong)),
+			"known are: "+strings.Join(stepFields, ", "))
 	}
-	_, _ = p.Token() // skips the closing brace
 	return checkStep(s)
+}
+
+// wrongFields returns the names of a step's fields that are unknown, null or given twice. json.Unmarshal accepts those.
+// The fields are read into a map, because json.Decoder.Token is much slower.
+func wrongFields(step []byte) (wrong []string) {
+	var fields map[fieldName]isNull
+	_ = json.Unmarshal(step, &fields) // The caller has decoded the same text.
+
+	given := 0 // a bit for each field that was given
+	for name, null := range fields {
+		field := slices.Index(stepFields, *name.text)
+		if field < 0 || given&(1<<field) != 0 || null {
+			wrong = append(wrong, *name.text)
+		} else {
+			given |= 1 << field
+		}
+	}
+	return wrong
+}
+
+// fieldName is the name of a field in a JSON object. Each has a pointer of its own, so a map keeps equal names apart.
+type fieldName struct{ text *string }
+
+// UnmarshalText implements [encoding.TextUnmarshaler].
+func (n *fieldName) UnmarshalText(text []byte) error {
+	n.text = new(string(text))
+	return nil
+}
+
+// isNull is decoded from any JSON value, and says whether that was null.
+type isNull bool
+
+// UnmarshalJSON implements [json.Unmarshaler].
+func (n *isNull) UnmarshalJSON(value []byte) error {
+	*n = string(value) == "null"
+	return nil
 }
 
 // checkStep returns an error if the fields of the step contradict each other.
