@@ -97,7 +97,7 @@ var groups = []group{
 		{"wrap", 1, "producers", []int{1, 10, 100}, inbox},
 		{"wrap", 64, "producers", one, inbox},
 	}},
-	{via: "jar", program: (*source).java, firstTurn: 10 * time.Second, rows: []row{
+	{via: "jar", program: (*source).java, firstTurn: 20 * time.Second, rows: []row{
 		{"wrap", 64, "producers", one, inbox},
 		{"wrap", 1, "producers", []int{1, 10, 100}, inbox},
 		{"payload", 1, "bytes", values[2:], inbox},
