@@ -50,7 +50,7 @@ func TestCommandsOfHooks(t *testing.T) {
 	defer sh.run("kill $!; wait")
 	sh.console(commands[3].text)
 
-	sh.console("$ order o-18 anvil\nthe carrier takes no anvils")
+	sh.console("$ order o-18 anvil\nthe carrier takes no anvils\nstatus 400")
 	sh.console("$ grep -oE '(charging|shipping|refunding) [a-z]+' dev.log\n" +
 		"charging kettle\nshipping kettle\ncharging anvil\nrefunding receipt")
 }
