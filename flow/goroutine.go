@@ -16,6 +16,8 @@ const (
 //go:noinline
 func asWorkflow(fn func()) { fn() }
 
+// asStep calls the function of a step. Package profiler looks for its name on the stack too.
+//
 //go:noinline
 func asStep(fn func()) { fn() }
 

@@ -57,7 +57,7 @@ func (s *stopSignal) await(instance ledger.Caller) {
 // limit of deliveries for that message.
 func (a *attempt) delayRefusal(ctx context.Context) {
 	// The stop waits for a surrounding delivery, request or durable step, so a pause inside one would only delay it.
-	if isInsideAwaitedWork(ctx) || isCalledByHandler() {
+	if isInsideAwaitedWork(ctx) || isCalledByAwaitedWork() {
 		return
 	}
 
@@ -72,15 +72,15 @@ func isInsideAwaitedWork(ctx context.Context) bool {
 	return ctx.Value(attemptKey{}) != nil || keylessOf(ctx) != nil || ctx.Value(delivery.FlowStepKey{}) != nil
 }
 
-// isCalledByHandler reports whether the calling goroutine runs a handler or an effect. The context cannot tell that if
-// the program does not pass it on, as with a package that takes none.
-func isCalledByHandler() bool {
+// isCalledByAwaitedWork reports whether the calling goroutine runs a handler, an effect or a durable step. The context
+// cannot tell that if the program does not pass it on, as with a package that takes none.
+func isCalledByAwaitedWork() bool {
 	var pcs [1024]uintptr
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(0, pcs[:])])
 	for {
 		frame, more := frames.Next()
-		_, name, _ := strings.Cut(frame.Function, "interlok-ha/profiler.")
-		if name == "(*attempt).run" || name == "(*effect).run" {
+		switch _, name, _ := strings.Cut(frame.Function, "interlok-ha/interlok-ha/"); name {
+		case "profiler.(*attempt).run", "profiler.(*effect).run", "flow.asStep":
 			return true
 		}
 		if !more {
