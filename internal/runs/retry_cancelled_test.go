@@ -2,6 +2,7 @@ package runs
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"sync/atomic"
 	"testing"
@@ -113,4 +114,23 @@ func TestCancelThatARetryHasWithdrawnDoesNotHoldBackALaterChild(t *testing.T) {
 		}
 		l.expect(&s, "done", "ship#1")
 	})
+}
+
+// Users have journals in both of these forms, so the name of the field must not change.
+func TestStoredEndOfAnInterruptedSagaDecidesItsRetry(t *testing.T) {
+	const start = `{"type":"error","step":"(wait)#1","error":"the run is being cancelled","permanent":true},` +
+		`{"type":"interrupted"},`
+
+	for end, want := range map[string]bool{
+		`{"type":"cancelled"}`:                 true,
+		`{"type":"cancelled","returned":true}`: false,
+	} {
+		var events []Event
+		if err := json.Unmarshal([]byte("["+start+end+"]"), &events); err != nil {
+			t.Fatal(err)
+		}
+		if got := KeepsCancel(events); got != want {
+			t.Errorf("KeepsCancel after %s = %v, want %v", end, got, want)
+		}
+	}
 }
