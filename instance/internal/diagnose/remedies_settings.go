@@ -87,6 +87,8 @@ func (f *Facts) rememberLonger(s archive.Status, other string) finding.Part {
 			d.Remedy("On %s, set %v.", f.plain(s.Shortage.Machines), f.Install.CacheSize(s.Shortage.MaxBytes)).
 				With(f.restartAll)
 		default:
+			// The machine with the least memory limits the archive, and it may be another one than this.
+			d.If(s.Loss.Machines != "").Remedy("Raise failover.cache.max.bytes on %s.", f.plain(s.Loss.Machines))
 			f.Install.DoubleCache(d)
 			d.If(s.Key == "").Remedy("If a shorter time is enough, ask the developer to set it with profiler.Remember.")
 		}

@@ -94,6 +94,11 @@ func TestStatementsOnRoom(t *testing.T) {
 			nil,
 		},
 		{
+			"Raise failover.cache.max.bytes on w",
+			when{withPastEvents, func(f *Facts) { f.Remembered[0].Loss.Machines = "w" }},
+			nil,
+		},
+		{
 			"has trouble maintaining",
 			when{func(f *Facts) { f.Cache.DiskWarning = "x" }},
 			unless{func(f *Facts) { f.Cache.DiskFault = "x" }},
