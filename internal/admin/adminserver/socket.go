@@ -50,7 +50,9 @@ func listenSocket(path string, everybody bool) (*socket, error) {
 	mode := fs.FileMode(0o600)
 	err := makeFolder(filepath.Dir(path), everybody)
 	if everybody && err == nil {
-		mode, err = 0o666, os.Chmod(filepath.Dir(path), 0o755) //nolint:gosec // others may connect, because the kernel reports the user of each connection
+		// Others may connect, because the kernel reports the user of each connection.
+		mode = 0o666
+		err = os.Chmod(filepath.Dir(path), 0o755) //nolint:gosec // the folder has to be open to them
 	}
 	if err == nil {
 		err = clearPlace(path)
@@ -115,7 +117,8 @@ func (s *Server) serveSocket(ctx context.Context, sock *socket, srv *http.Server
 		}
 		again, err := listenSocket(sock.path, s.everybody)
 		if err != nil {
-			s.cfg.Log.Error().Err(err).Str("socket", sock.path).Msg("The socket is gone and cannot be made again, so the command line cannot reach this instance")
+			s.cfg.Log.Error().Err(err).Str("socket", sock.path).
+				Msg("The socket is gone and cannot be made again, so the command line cannot reach this instance")
 			continue
 		}
 		_ = l.Close()
