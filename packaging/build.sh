@@ -13,7 +13,7 @@ tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
 
 # The program with cobra's generator of manual pages, for this machine.
-printf 'go 1.26.4\nuse (\n%s\n%s\n)\n' "$PWD" "$PWD/packaging" >"$tmp/go.work"
+printf 'go 1.27.4\nuse (\n%s\n%s\n)\n' "$PWD" "$PWD/packaging" >"$tmp/go.work"
 printf '{"Replace": {"%s": "%s"}}' "$PWD/cmd/interlok-ha/manual.go" "$PWD/packaging/manual.go" >"$tmp/overlay.json"
 GOARCH='' GOOS='' GOWORK=$tmp/go.work go build -trimpath -tags manual -overlay "$tmp/overlay.json" -o "$tmp/generate" ./cmd/interlok-ha
 GOARCH='' GOOS='' go -C packaging build -trimpath -o "$tmp/pack" ./pack

@@ -19,7 +19,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      image: golang:1.26-bookworm # the latest patch release
+      image: golang:1.27-bookworm # the latest patch release
       # The tests make network namespaces, and overlay file systems, which cannot lie on the container's own.
       options: --privileged --volume /tmp
     outputs:
@@ -54,7 +54,7 @@ jobs:
       - uses: actions/setup-java@v6
         with:
           distribution: temurin
-          java-version: 17
+          java-version: 25
       - uses: docker/setup-qemu-action@v4 # the Dockerfile runs the program once
       - uses: mamba-org/setup-micromamba@v3
       - name: Site # a broken link ends the release before anything is published

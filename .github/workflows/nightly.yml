@@ -35,7 +35,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       # The tests make network namespaces, and overlay file systems, which cannot lie on the container's own.
       options: --privileged --volume /tmp
     env:

@@ -1,7 +1,7 @@
 # The shop with interlok-ha, for docs/kubernetes.md. Build it in the top folder of the repository:
 #
 #   docker build -t shop:1 -f examples/fastapi/Dockerfile .
-FROM golang:1.26 AS program
+FROM golang:1.27 AS program
 COPY . /src
 RUN CGO_ENABLED=0 go -C /src build -trimpath -ldflags='-s -w' -o /interlok-ha ./cmd/interlok-ha
 RUN mkdir /licences && cp /src/LICENSE /licences/ && sh /src/packaging/licences.sh >/licences/THIRD_PARTY_LICENSES

@@ -1,7 +1,7 @@
 # The consumer with interlok-ha, for docs/kubernetes.md#shards. Build it in the top folder of the repository:
 #
 #   docker build -t consumer:1 -f examples/kafka/Dockerfile .
-FROM golang:1.26 AS programs
+FROM golang:1.27 AS programs
 COPY . /src
 ENV CGO_ENABLED=0
 RUN go -C /src build -trimpath -ldflags='-s -w' -o /programs/interlok-ha ./cmd/interlok-ha

@@ -1,10 +1,10 @@
 module github.com/interlok-ha/interlok-ha/profiler/franz
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/interlok-ha/interlok-ha v0.0.0-20270105200859-78a29bd2910e
-	github.com/twmb/franz-go v1.22.5
+	github.com/twmb/franz-go v1.22.6
 	github.com/twmb/franz-go/pkg/kadm v1.20.1
 	github.com/twmb/franz-go/pkg/kfake v0.0.0-20260918054303-01f206a7e32c
 	github.com/twmb/franz-go/pkg/kmsg v1.15.3
@@ -12,8 +12,8 @@ require (
 )
 
 require (
-	github.com/klauspost/compress v1.20.5 // indirect
-	github.com/pierrec/lz4/v4 v4.1.34 // indirect
+	github.com/klauspost/compress v1.21.0 // indirect
+	github.com/pierrec/lz4/v4 v4.2.1 // indirect
 )
 
 replace github.com/interlok-ha/interlok-ha => ../..

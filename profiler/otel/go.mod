@@ -1,6 +1,6 @@
 module github.com/interlok-ha/interlok-ha/profiler/otel
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/hashicorp/golang-lru/v2 v2.0.7

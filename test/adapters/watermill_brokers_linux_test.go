@@ -67,7 +67,7 @@ func buildMill(t *testing.T, amqpVersion string) string {
 	}
 	goTool("mod", "edit", modfile,
 		"-require=github.com/ThreeDotsLabs/watermill-kafka/v3@v3.0.6",
-		"-require=github.com/IBM/sarama@v1.62.0",
+		"-require=github.com/IBM/sarama@v1.63.0",
 		"-require=github.com/rabbitmq/amqp091-go@"+amqpVersion)
 	goTool("build", modfile, "-mod=mod", "-o", dir, "./testdata/mill")
 	return filepath.Join(dir, "mill")

@@ -47,7 +47,7 @@ func vendoredProgram(t *testing.T) string {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"packaging/licences.sh":          read(t, "../../packaging/licences.sh"),
-		"go.mod":                         "module example.com/program\n\ngo 1.26\n\nrequire example.com/lib v1.0.0\n",
+		"go.mod":                         "module example.com/program\n\ngo 1.27\n\nrequire example.com/lib v1.0.0\n",
 		"cmd/interlok-ha/main.go":        "package main\n\nimport _ \"example.com/lib\"\n\nfunc main() {}\n",
 		"vendor/modules.txt":             "# example.com/lib v1.0.0\n## explicit\nexample.com/lib\n",
 		"vendor/example.com/lib/lib.go":  "package lib\n",

@@ -51,7 +51,7 @@ func TestEarlierLibraryIsRefused(t *testing.T) {
 	const earlier = `-- go.mod --
 module m
 
-go 1.26
+go 1.27
 
 require ` + modulePath + ` v0.0.0
 
@@ -77,7 +77,7 @@ package profiler
 func TestModulesOfAWorkspace(t *testing.T) {
 	system.Test(t)
 	dir := program(t, goMod+`-- go.work --
-go 1.26.0
+go 1.27.0
 
 use (
 	.

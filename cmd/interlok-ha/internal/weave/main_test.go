@@ -74,7 +74,7 @@ func tryWeave(t *testing.T, dir string, fence bool, args ...string) (*Result, er
 var root, _ = filepath.Abs("../../../..")
 
 // goMod is the beginning of an archive whose module m requires this one.
-var goMod = "-- go.mod --\nmodule m\n\ngo 1.26.0\n\nrequire " + modulePath + " v0.0.0\n\n" +
+var goMod = "-- go.mod --\nmodule m\n\ngo 1.27.0\n\nrequire " + modulePath + " v0.0.0\n\n" +
 	"replace " + modulePath + " => " + root + "\n"
 
 // shipping is a program whose workflow ships one parcel.
