@@ -42,9 +42,26 @@ need_docker() { need dockerd:docker.io docker-compose; }
 need_postgresql() { need pg_createcluster:postgresql; }
 need_gcc() { need gcc /usr/include/stdio.h:libc6-dev; }
 
-need_venv() {
-	need python3
-	/usr/bin/python3 -c 'import ensurepip' 2>/dev/null || need python3-venv
+# need_python [FILE] makes python3 the Python of .python-version for the rest of the step, with the requirements that the
+# file lists. Debian's Python is too old, so it comes from conda-forge unless it is the machine's default.
+need_python() {
+	local version python=python3
+	version=$(<"$ROOT/.python-version")
+	if [[ $(python3 -V 2>/dev/null) != "Python $version."* ]]; then
+		if ! command -v micromamba >/dev/null; then
+			echo "this step needs Python $version as python3, or micromamba to install it" >&2
+			return 1
+		fi
+		python=$(from_conda "python-$version" "python=$version")/python3
+	fi
+	# A virtual environment adds no other programs to PATH, and is the same Python in every folder.
+	if [ $# -eq 0 ]; then
+		"$python" -m venv --without-pip "$tmp/python"
+	else
+		"$python" -m venv "$tmp/python"
+		"$tmp/python/bin/pip" install -q -r "$1"
+	fi
+	PATH=$tmp/python/bin:$PATH
 }
 
 # from_conda NAME PACKAGE... installs packages of conda-forge once, and prints the folder that has their programs.

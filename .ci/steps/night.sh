@@ -51,7 +51,7 @@ step_portable() { go_test -timeout=20m ./ha -run=TestPortable -portable; }
 # The guides for Kubernetes, on real nodes. Debian has no Kubernetes servers, so they come from conda-forge.
 step_kubernetes() {
 	need_namespaces
-	need_venv
+	need_python
 	need_gcc
 	need containerd runc /usr/lib/cni/bridge:containernetworking-plugins conntrack iptables etcd:etcd-server openssl
 	if ! command -v micromamba >/dev/null; then
@@ -65,7 +65,8 @@ step_kubernetes() {
 
 # The example with Redis. Its client takes half a minute to compile, and by day other examples survive the same kills.
 step_redis() {
-	need redis-server /usr/lib/python3/dist-packages/redis:python3-redis
+	need redis-server
+	need_python examples/redis/requirements.txt
 	cd examples/redis
 	go_test -timeout=10m .
 }

@@ -1,4 +1,4 @@
-#!/usr/bin/python3 -u
+#!/usr/bin/env -S python3 -u
 """An order processor that runs on one of several machines, with PostgreSQL.
 
     psql "$DATABASE" -f orders.sql      # once
@@ -9,7 +9,7 @@ a parcel into the outbox. Then it sends the parcel to a carrier, by HTTP. The pr
 its machine may die at any line: the next master loses no order and processes none twice.
 The numbers (1) to (4) in the comments mark the four parts that ensure this.
 
-Needs psycopg 3: apt install python3-psycopg. Put the database password into the file
+Needs psycopg 3: pip install -r requirements.txt. Put the database password into the file
 that PGPASSFILE names, because the log and the status show the command's arguments.
 """
 

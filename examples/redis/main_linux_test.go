@@ -46,7 +46,7 @@ func TestPython(t *testing.T) {
 		"PYTHONDONTWRITEBYTECODE=1",
 	}
 	for _, name := range []string{"a", "b", "c"} {
-		c.Run(lab.Run{Name: name, Command: []string{"/usr/bin/python3", here + "/orders.py"}, Env: env})
+		c.Run(lab.Run{Name: name, Command: []string{"python3", here + "/orders.py"}, Env: env})
 	}
 	loseNoOrder(t, db, func() { c.Settled(time.Minute).KillHard() })
 }
@@ -101,7 +101,7 @@ func startRedis(t *testing.T) *redis.Client {
 	server := exec.Command("redis-server", "--port", "0", "--unixsocket", socket, "--save", "")
 	server.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	if err := server.Start(); err != nil {
-		t.Fatal("start Redis (Debian: apt-get install redis-server python3-redis):", err)
+		t.Fatal("start Redis (Debian: apt-get install redis-server):", err)
 	}
 	t.Cleanup(func() { _, _ = server.Process.Kill(), server.Wait() })
 	client := redis.NewClient(&redis.Options{Network: "unix", Addr: socket})

@@ -1,6 +1,6 @@
 """Runs a workflow for each entry of the Redis stream "orders". main.go does the same in Go.
 
-It needs the packages interlok_ha and redis. Start it on each machine, and add an order:
+It needs the package interlok_ha and those of requirements.txt. Start it on each machine, and add an order:
 
     REDIS_URL=redis://192.0.2.9 interlok-ha run -- python3 orders.py
     redis-cli -h 192.0.2.9 XADD orders '*' item book cents 1200

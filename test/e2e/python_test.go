@@ -110,8 +110,8 @@ func TestPython(t *testing.T) {
 func newShop(t *testing.T) *shop {
 	t.Helper()
 	system.Test(t)
-	if out, err := exec.Command("/usr/bin/python3", "-c", "import psycopg").CombinedOutput(); err != nil {
-		t.Skipf("needs python3-psycopg: %v %s", err, out)
+	if out, err := exec.Command("python3", "-c", "import psycopg").CombinedOutput(); err != nil {
+		t.Skipf("needs the packages of examples/python/requirements.txt: %v %s", err, out)
 	}
 	program, err := filepath.Abs("../../examples/python/orders.py")
 	if err != nil {

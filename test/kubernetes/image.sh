@@ -26,18 +26,21 @@ build_pause() {
 }
 
 build_shop() {
-	local library packages
-	library=$(/usr/bin/python3 -c 'import os; print(os.path.dirname(os.__file__))')
-	packages=$root/usr/local/lib/${library##*/}/dist-packages
-	/usr/bin/python3 -m venv "$CLUSTER/venv"
+	local python library packages
+	python=$(python3 -c 'import os, sys; print(os.path.realpath(sys.executable))')
+	library=$("$python" -c 'import os; print(os.path.dirname(os.__file__))')
+	packages=$root$library/site-packages
+	"$python" -m venv "$CLUSTER/venv"
 	cp -r "$source/clients/python" "$CLUSTER/package"
 	"$CLUSTER/venv/bin/pip" install -q --target "$packages" -r "$source/examples/fastapi/requirements.txt" \
 		"$CLUSTER/package"
-	copy_programs /usr/bin/{python3,sh,sleep,cat,rm} "$library"/lib-dynload/*.so \
+	copy_programs "$python" /usr/bin/{sh,sleep,cat,rm} "$library"/lib-dynload/*.so \
 		"$(gcc -print-file-name=libgcc_s.so.1 | xargs realpath)" /lib/*/lib{rt.so.1,pthread.so.0,dl.so.2}
-	tar -C / -c --exclude=test --exclude='config-*' --exclude=lib-dynload "${library#/}" | tar -C "$root" -x
+	tar -C / -c --exclude=test --exclude='config-*' --exclude=lib-dynload --exclude=site-packages "${library#/}" |
+		tar -C "$root" -x
 	ln -s usr/bin "$root/bin"
-	sed '1s|.*|#!/usr/bin/python3|' "$packages/bin/uvicorn" | install /dev/stdin "$root/usr/local/bin/uvicorn"
+	ln -s "$python" "$root/usr/local/bin/python3"
+	sed '1s|.*|#!/usr/local/bin/python3|' "$packages/bin/uvicorn" | install /dev/stdin "$root/usr/local/bin/uvicorn"
 	go -C "$source" build -o "$root/usr/local/bin/" ./cmd/interlok-ha
 }
 

@@ -33,10 +33,14 @@ func (l *life) workflowsSetting() string {
 	return workflowsVariable + "=" + unless(!l.has("workflows"), "go%s", mode)
 }
 
-// installPython copies the program and the package to a place that all hosts see.
+// installPython copies the program and the package to a place that all hosts see. It also links the test's Python
+// there, because the PATH of a host has only the system's.
 func (l *life) installPython() {
 	check(os.CopyFS(l.dir+"/python", os.DirFS("../../clients/python/src")))
 	check(os.CopyFS(l.dir+"/python", os.DirFS("testdata")))
+
+	interpreter := must(exec.Command("python3", "-c", "import sys; print(sys.executable, end='')").Output())
+	check(os.Symlink(string(interpreter), l.dir+"/python/python3"))
 }
 
 // workflows are the workflows of a service in Go. They write these lines to the journal:
@@ -151,7 +155,7 @@ func (w *workflows) serve(ctx context.Context) {
 	case "go":
 		check(flow.Run(ctx, w.all...))
 	default:
-		python := exec.Command("python3", where+"/workflows.py")
+		python := exec.Command(where+"/python3", where+"/workflows.py")
 		python.Stderr = os.Stderr
 		check(python.Start())
 		_ = python.Wait() // the signal to stop ends it too

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/test/lab"
@@ -99,7 +100,9 @@ func cached(t *testing.T, names ...string) string {
 
 // installDBOS returns an interpreter that has DBOS.
 func installDBOS(t *testing.T) (python string) {
-	dir := cached(t, "dbos-"+dbosForPython)
+	// An environment keeps the Python that has made it, so each version has its own.
+	version := lab.Do(t, ".", "python3", "-c", "import platform; print(platform.python_version())")
+	dir := cached(t, "dbos-"+dbosForPython+"-python-"+strings.TrimSpace(version))
 	python = filepath.Join(dir, "bin", "python")
 	if !exists(filepath.Join(dir, "bin", "dbos")) {
 		lab.Do(t, ".", "python3", "-m", "venv", dir)
