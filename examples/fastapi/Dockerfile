@@ -6,7 +6,7 @@ COPY . /src
 RUN CGO_ENABLED=0 go -C /src build -trimpath -ldflags='-s -w' -o /interlok-ha ./cmd/interlok-ha
 RUN mkdir /licences && cp /src/LICENSE /licences/ && sh /src/packaging/licences.sh >/licences/THIRD_PARTY_LICENSES
 
-FROM python:3.13-slim
+FROM python:3.15-slim
 COPY clients/python /tmp/interlok-ha
 COPY --chown=65532:65532 examples/fastapi/requirements.txt examples/fastapi/shop.py examples/fastapi/partner.py /app/
 RUN pip install --no-cache-dir -r /app/requirements.txt /tmp/interlok-ha && rm -r /tmp/interlok-ha

@@ -1,6 +1,6 @@
 """Stands in for the shop's bank and carrier."""
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Annotated
 
 from fastapi import FastAPI, Header
@@ -11,5 +11,5 @@ receipts: dict[str, dict[str, str]] = {}  # by idempotency key
 
 @app.post("/{what}")
 async def accept(what: str, idempotency_key: Annotated[str, Header()]) -> dict[str, str]:
-    receipt = {"reference": f"{what}-{len(receipts) + 1}", "at": datetime.now(timezone.utc).isoformat()}
+    receipt = {"reference": f"{what}-{len(receipts) + 1}", "at": datetime.now(UTC).isoformat()}
     return receipts.setdefault(idempotency_key, receipt)

@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import sys
 import unittest
 from collections.abc import Callable
 
@@ -46,7 +45,6 @@ def bug() -> None:
     raise RuntimeError("a bug")
 
 
-@unittest.skipIf(sys.version_info < (3, 11), "asyncio.timeout needs Python 3.11")
 class UnchangedWaits(unittest.TestCase):
     def test_a_stored_timeout_replays_near_a_fixed_deadline(self) -> None:
         left = 3 * HOUR

@@ -9,7 +9,7 @@ import types
 import unittest
 
 from interlok_ha._calls import Calls
-from interlok_ha._identity import digest, digest_call, register
+from interlok_ha._identity import digest, digest_call, digest_function, register
 
 ENDING_SCRIPT = """
 import atexit
@@ -69,3 +69,23 @@ class Identity(unittest.TestCase):
     def test_a_digest_depends_only_on_data(self) -> None:
         self.assertEqual(digest({"a": object(), "b": Person("x")}), digest({"b": Person("x"), "a": object()}))
         self.assertNotEqual(digest(Person("x")), digest(Person("y")))
+
+    def test_a_frozendict_counts_as_a_dict(self) -> None:
+        self.assertEqual(digest({"a": 1}), digest(frozendict(a=1)))
+
+    def test_functions_have_the_digests_that_python_3_11_has_stored(self) -> None:
+        for source, want in [
+            ("lambda: ship()", "b68726d39a89a097"),
+            ("lambda: ship('a', 1)", "efa534f2698b37fb"),
+            ("lambda: ship('a', 2)", "a8b27492822ca32a"),
+            ("lambda: ship(None, True, 1, -1, '', 1)", "cacbd1e79c37ee5d"),
+            ("lambda: ship(300, to=('b', 'c'))", "beb5d3e32018948d"),
+        ]:
+            with self.subTest(source):
+                self.assertEqual(want, digest_function(eval(source, {"__name__": "shop"})))
+
+    def test_a_class_has_the_digest_that_python_3_11_has_stored(self) -> None:
+        for blank_lines in 0, 1:
+            module = types.ModuleType("shop")
+            exec("\n" * blank_lines + "class Order: item: str", vars(module))
+            self.assertEqual("9cb5aabe5f475083", digest(dataclasses.dataclass(module.Order)))

@@ -12,6 +12,7 @@ import uuid
 from dataclasses import dataclass, field, make_dataclass
 from datetime import date, timedelta
 from decimal import Decimal
+from http import HTTPStatus
 from typing import Any
 from unittest import mock
 
@@ -114,6 +115,56 @@ class Runs(unittest.TestCase):
         with self.assertLogs("interlok_ha"):
             self.assertRegex(self.play(ship)["error"], "retry the run, which accepts replay by position$")
         self.assertEqual(["a", "b"], self.play(ship, byPosition=True)["result"])
+
+    def test_an_item_keeps_its_branch_when_python_learns_its_characters(self) -> None:
+        def greet(_: object) -> list[str]:
+            return ha.each(lambda text: text, texts)
+
+        texts = ["\N{GRINNING FACE} \N{SHAKING FACE}", "a"]
+        self.play(greet)
+        self.steps["(items)#1"]["result"] = ["5dee297b74fcc62d", "b2ffbd5b2bd4ecf4"]  # Python 3.11 has stored these.
+        self.assertEqual(texts, self.play(greet).get("result"))
+
+        texts[0] = "\N{GRINNING FACE} \N{MELTING FACE}"
+        with self.assertLogs("interlok_ha"):
+            self.assertIn("1 are among the 2", self.play(greet)["error"])
+
+    def test_a_retry_accepts_an_enum_that_python_has_renamed(self) -> None:
+        def count(_: object) -> list[int]:
+            return ha.each(int, [HTTPStatus(413)])
+
+        self.play(count)
+        self.steps["(items)#1"]["result"] = ["03b1a7b9dec5c26a"]  # Python 3.11 has stored this.
+        with self.assertLogs("interlok_ha"):
+            self.assertRegex(self.play(count)["error"], "retry the run, which accepts replay by position$")
+        self.assertEqual([413], self.play(count, byPosition=True)["result"])
+
+    def test_annotations_may_name_what_is_defined_later_or_never(self) -> None:
+        def by_sku(line: Line, context: Unknown = None) -> str:  # noqa: F821
+            return line.sku
+
+        @ha.step
+        def pick() -> list[Line]:
+            return [Line("a", Price(Decimal(2)))]
+
+        def pack(line: Line, context: Unknown = None) -> str:  # noqa: F821
+            return line.sku
+
+        with mock.patch.dict(defined, clear=True):
+            ha.workflow(order_by=by_sku)(pack)
+
+        @dataclass
+        class Line:
+            sku: str
+            price: Price
+
+        @dataclass
+        class Price:
+            amount: Decimal
+
+        for _ in range(2):
+            self.assertEqual("Decimal('2')", self.play(lambda _: repr(pick()[0].price.amount)).get("result"))
+        self.assertEqual([{"sku": "a", "price": {"amount": "2"}}], self.steps["pick#1"]["result"])
 
     def test_a_step_whose_result_cannot_be_stored_is_not_repeated(self) -> None:
         effects = []

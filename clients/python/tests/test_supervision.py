@@ -1,4 +1,4 @@
-"""A process that supervises copies of the program is recognised without the stacks of other threads."""
+"""A process that supervises copies of the program is recognised by its handler of SIGTERM."""
 
 import os
 import unittest
@@ -20,6 +20,5 @@ class SupervisionTest(unittest.TestCase):
                 self.subTest(module=module, environment=environment),
                 mock.patch.dict(os.environ, environment),
                 mock.patch("signal.getsignal", return_value=mock.Mock(__module__=module)),
-                mock.patch("sys._current_frames", side_effect=AssertionError("this can deadlock on Python 3.11")),
             ):
                 self.assertEqual(_process.Supervision().has_begun(), want)

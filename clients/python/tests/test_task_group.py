@@ -2,7 +2,6 @@
 
 import asyncio
 import contextvars
-import sys
 import threading
 import time
 import unittest
@@ -78,7 +77,6 @@ async def order(parallel: Callable[..., Any], task: dict[str, Any], plain: bool 
     return attempt.reports
 
 
-@unittest.skipIf(sys.version_info < (3, 11), "task groups need Python 3.11")
 class TaskGroupTest(unittest.TestCase):
     def test_refund_waits_for_a_step_in_progress(self) -> None:
         self.assertEqual(asyncio.run(order(task_group, {}))[-3:], ["complete pack#1", *REFUND])

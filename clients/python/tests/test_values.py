@@ -12,7 +12,7 @@ import unittest
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from dataclasses import InitVar, dataclass, field
-from datetime import date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from pathlib import Path
 from typing import Annotated, Any, Generic, Literal, NamedTuple, NewType, TypedDict, TypeVar
@@ -148,7 +148,7 @@ class Conversion(unittest.TestCase):
         def fn(due: datetime, *fees: Decimal, hidden: Missing = 0, **days: date) -> None: ...  # noqa: F821
 
         data = {"args": ["2026-01-01T00:00:00Z", "1.5", "1.5"], "kwargs": {"hidden": "1", "first": "2026-03-01"}}
-        given = [datetime(2026, 1, 1, tzinfo=timezone.utc), ONE, ONE], {"hidden": "1", "first": DAY}
+        given = [datetime(2026, 1, 1, tzinfo=UTC), ONE, ONE], {"hidden": "1", "first": DAY}
         self.assertEqual(given, Values(fn).load_input(data))
 
     def test_an_annotation_is_checked_at_the_definition(self) -> None:

@@ -16,7 +16,7 @@ MAX_DEPTH = 100  # This has the value of internal/flowapi/depth.go.
 
 @dataclass
 class Link:
-    next: "Link | None"
+    next: Link | None
 
 
 class Unreadable(unittest.TestCase):

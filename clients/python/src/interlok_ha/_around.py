@@ -3,20 +3,19 @@
 import contextlib
 import inspect
 from collections.abc import Awaitable, Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from . import _sqlalchemy_writes
 from ._socket import Json
 
 Factory = Callable[[], contextlib.AbstractContextManager[Any] | contextlib.AbstractAsyncContextManager[Any]]
-F = TypeVar("F", bound=Factory)
 
 _ADVICE = "write @around_steps above @contextlib.contextmanager or @contextlib.asynccontextmanager"
 
 _factories: list[Factory] = []  # the outermost comes first
 
 
-def around_steps(factory: F) -> F:
+def around_steps[F: Factory](factory: F) -> F:
     """Surround each try of each step in this process with a new context manager from `factory`, and return `factory`.
 
     This gives a step its own unit of work::

@@ -93,7 +93,7 @@ async def await_within(ms: int, body: Callable[[], Any]) -> Any:
     task = asyncio.ensure_future(body())
     try:
         return await asyncio.wait_for(task, ms / 1000)
-    except asyncio.TimeoutError:
+    except TimeoutError:
         if task.cancelled():
             raise _too_late(ms) from None
         raise
@@ -140,6 +140,4 @@ def _deadlines(tasks: set[object]) -> set[float]:
 
 
 def _limits(timer: Any, task: object) -> bool:
-    if getattr(timer._callback, "__name__", "") == "_release_waiter":  # wait_for before Python 3.12
-        return any(getattr(done, "args", None) == timer._args for done, _ in getattr(task, "_callbacks", None) or ())
     return getattr(getattr(timer._callback, "__self__", None), "_task", None) is task

@@ -93,7 +93,7 @@ def fits(data: Any, hint: Any) -> bool:
     if is_converted(kind):
         return data is not None
     if kind in COLLECTIONS or _hints.is_named_tuple(kind):
-        return type(data) is list and all(map(fits, data, _hints.items(kind, args, len(data))))
+        return type(data) is list and all(map(fits, data, _hints.items(kind, args, len(data)), strict=True))
     if _hints.is_mapping(kind):
         fields, _, values = entries(kind, args)
         return type(data) is dict and all(fits(v, fields.get(k, values)) for k, v in data.items())
@@ -134,7 +134,7 @@ def _convert(data: Any, kind: Any, args: tuple[Any, ...], exact: bool) -> Any:
     if scalar := scalar_of(kind):
         try:
             return SCALARS[scalar][1](data)
-        except (ValueError, TypeError, AttributeError, ArithmeticError):
+        except ValueError, TypeError, AttributeError, ArithmeticError:
             raise ValueError(f"{data!r:.64} is no {scalar.__name__}") from None
     if not _records.is_record(kind):
         content = decode(data, Any)

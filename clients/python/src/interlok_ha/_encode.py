@@ -144,7 +144,7 @@ def _record(value: Any, args: tuple[Any, ...], hashed: bool, tagged: bool) -> An
             if _records.is_root(kind):
                 raise ValueError(f"a {kind.__qualname__} has private attributes")
             data[_records.PRIVATE] = {name: _field(name, item, Any) for name, item in private.items()}
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         data = _own_json(value) if _hints.is_model(kind) else _fields(value, (), hashed)
         if data is None:
             raise

@@ -43,8 +43,8 @@ def _cut(text: str, size: int) -> str:
 
 
 def _is_planned(e: BaseException) -> bool:
-    if type(e).__name__ == "BaseExceptionGroup":  # that of a task group
-        return all(map(_is_planned, e.args[1]))
+    if type(e) is BaseExceptionGroup:  # that of a task group
+        return all(map(_is_planned, e.exceptions))
     return isinstance(e, Suspended | Cancelled)
 
 

@@ -1,5 +1,6 @@
 """Reads annotations. One that cannot be evaluated, such as a name under TYPE_CHECKING, counts as Any."""
 
+import annotationlib
 import collections.abc
 import dataclasses
 import functools
@@ -13,19 +14,11 @@ _WRAPPERS = ("Annotated", "Final", "Required", "NotRequired", "ReadOnly")
 
 
 def signature(fn: Any) -> inspect.Signature:
-    if sys.version_info >= (3, 14):
-        import annotationlib
-
-        return inspect.signature(fn, annotation_format=annotationlib.Format.FORWARDREF)
-    return inspect.signature(fn)
+    return inspect.signature(fn, annotation_format=annotationlib.Format.FORWARDREF)
 
 
 def _annotations(owner: Any) -> dict[str, Any]:
-    if sys.version_info >= (3, 14):
-        import annotationlib
-
-        return annotationlib.get_annotations(owner, format=annotationlib.Format.FORWARDREF)
-    return inspect.get_annotations(owner)
+    return annotationlib.get_annotations(owner, format=annotationlib.Format.FORWARDREF)
 
 
 def _evaluate(hint: Any, owner: Any) -> Any:
@@ -61,8 +54,6 @@ def split(hint: Any) -> tuple[Any, tuple[Any, ...]]:
             return object, ()
     if hasattr(kind, "__supertype__"):  # NewType
         return split(kind.__supertype__)
-    if kind is typing.Union:
-        return types.UnionType, args
     if kind is typing.Literal or isinstance(kind, type) and kind is not Any:
         return kind, args
     return object, ()

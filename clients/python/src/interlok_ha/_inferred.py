@@ -46,7 +46,7 @@ class Parts:
     """The tasks and threads of an attempt. The attempt's lock guards the fields."""
 
     def __init__(
-        self, lock: "threading.RLock", unreached: dict[str, Json], begun: str, give_up: Callable[[str], NoReturn]
+        self, lock: threading.RLock, unreached: dict[str, Json], begun: str, give_up: Callable[[str], NoReturn]
     ) -> None:
         self.lock, self._unreached, self.give_up = lock, unreached, give_up
         self.root: object = None  # the task or thread that runs the function

@@ -5,6 +5,7 @@ import uuid
 from collections.abc import Callable
 from typing import Any
 
+from . import _hints
 from ._attempt import Attempt
 from ._branch import Branch
 from ._errors import log
@@ -47,7 +48,7 @@ class Order:
         args = [p.name for p in parameters if p.kind != p.KEYWORD_ONLY]
         kwargs = {p.name: p.name for p in parameters if p.kind == p.KEYWORD_ONLY}
         try:
-            bound = inspect.signature(self._function).bind(*args, **kwargs)
+            bound = _hints.signature(self._function).bind(*args, **kwargs)
         except ValueError:  # Some built-in functions have no signature.
             return True
         except TypeError:
@@ -62,7 +63,7 @@ class Order:
         bound.apply_defaults()
         key = self._function(*bound.args, **bound.kwargs)
 
-        # The text of an IntEnum depends on the version of Python, and that of other objects can depend on the process.
+        # The text of an enum can be its name, and that of other objects can depend on the process.
         if isinstance(key, int):
             return str(int(key))
         if isinstance(key, uuid.UUID):

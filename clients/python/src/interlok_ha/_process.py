@@ -203,8 +203,7 @@ class Supervision:
         self._modules = reloaders if guarded else reloaders | _UVICORN_SUPERVISORS
 
     def has_begun(self) -> bool:
-        # Each supervisor sets a handler before it starts a copy. The stack of the main thread would show it too, but
-        # reading that from another thread can deadlock with the garbage collector of Python 3.11.
+        # Each supervisor sets a handler before it starts a copy.
         return getattr(signal.getsignal(signal.SIGTERM), "__module__", None) in self._modules
 
 

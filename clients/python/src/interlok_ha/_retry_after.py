@@ -43,7 +43,7 @@ def _read_header(text: str) -> float | None:
         date = email.utils.parsedate_to_datetime(text)
     except ValueError:
         return None
-    return date.replace(tzinfo=date.tzinfo or datetime.timezone.utc).timestamp() - time.time()
+    return date.replace(tzinfo=date.tzinfo or datetime.UTC).timestamp() - time.time()
 
 
 def pause_ms(error: BaseException) -> int:
@@ -59,7 +59,7 @@ def pause_ms(error: BaseException) -> int:
 
         if isinstance(e, RetryAfter):
             longest = max(longest, getattr(e, "_ms", 0))  # A subclass may have skipped the constructor.
-        if type(e).__name__ == "ExceptionGroup":  # Python 3.10 lacks that class.
-            todo += getattr(e, "exceptions", ())
+        if isinstance(e, ExceptionGroup):
+            todo += e.exceptions
         todo.append(e.__cause__)
     return longest

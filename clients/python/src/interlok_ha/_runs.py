@@ -2,7 +2,7 @@
 
 import builtins
 from dataclasses import dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any, Literal
 
 from . import _socket
@@ -88,7 +88,7 @@ class Runs:
 
 
 def _time(ms: int) -> datetime:
-    return datetime.fromtimestamp(ms / 1000, timezone.utc)
+    return datetime.fromtimestamp(ms / 1000, UTC)
 
 
 def _completed_step(step: Json) -> CompletedStep:

@@ -29,7 +29,7 @@ def _write_datetime(value: datetime.datetime) -> str:
 
 def _read_datetime(text: str) -> datetime.datetime:
     text, _, zone = text.removesuffix("]").partition("[")
-    value = datetime.datetime.fromisoformat(text.replace("Z", "+00:00"))
+    value = datetime.datetime.fromisoformat(text)
     if zone:
         with contextlib.suppress(zoneinfo.ZoneInfoNotFoundError):
             return value.astimezone(zoneinfo.ZoneInfo(zone))

@@ -40,7 +40,7 @@ def _form(value: object, data: object) -> str:
     """Return the form of the data for a value, or "" if it has to be stored without regard to its annotation."""
     try:
         return TYPED if _socket.decode(_socket.encode(value)) == data else ""
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return OBJECTS
 
 

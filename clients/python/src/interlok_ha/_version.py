@@ -55,7 +55,7 @@ def _check_unannounced(socket: str, document: bytes) -> None:
     # document distinguishes it from all earlier ones, because it has added the parameter serviceWaitMs.
     try:
         json.loads(document)["openapi"]
-    except (ValueError, KeyError):  # An instance that is stopping sends no whole document.
+    except ValueError, KeyError:  # An instance that is stopping sends no whole document.
         return
     if b'"serviceWaitMs"' in document:
         accepted.add(socket)

@@ -22,7 +22,7 @@ import inspect
 import os
 import time
 from collections.abc import Callable, Coroutine, Iterable, Mapping
-from typing import Any, TypeVar, overload
+from typing import Any, overload
 
 from .. import _django
 from .._branch import caller
@@ -34,7 +34,6 @@ from ._runner import POLL, Runner
 
 __all__ = ["Instance", "run", "run_async"]
 
-R = TypeVar("R")
 Signals = Mapping[str, object] | Iterable[tuple[str, object]]
 
 _SOCKET = "INTERLOK_HA_SOCKET"
@@ -54,7 +53,7 @@ class Instance:
         self._target: Workflow[..., Any] | None = None  # `run` sets it.
         self._loop: asyncio.AbstractEventLoop | None = None
 
-    def __enter__(self) -> "Instance":
+    def __enter__(self) -> Instance:
         loop, self._loop = self._loop, None
         patience = 0 if self._target else _PATIENCE_MS
         self._socket = program.call("open", replay=self._replay, deadlockMs=patience)["socket"]
@@ -73,7 +72,7 @@ class Instance:
     def __exit__(self, *error: object) -> None:
         self._cleanup.close()
 
-    async def __aenter__(self) -> "Instance":
+    async def __aenter__(self) -> Instance:
         """Do the same as `with`, and run async workflows in the event loop of the test."""
         self._loop = asyncio.get_running_loop()
         return self.__enter__()
@@ -150,11 +149,11 @@ def _around(fn: Callable[..., Any], args: tuple[Any, ...], kwargs: Json, results
 
 
 @overload
-def run(target: Workflow[..., R] | Callable[..., Coroutine[Any, Any, R]], /, *args: Any, **kwargs: Any) -> R: ...
+def run[R](target: Workflow[..., R] | Callable[..., Coroutine[Any, Any, R]], /, *args: Any, **kwargs: Any) -> R: ...
 
 
 @overload
-def run(target: Callable[..., R], /, *args: Any, **kwargs: Any) -> R: ...
+def run[R](target: Callable[..., R], /, *args: Any, **kwargs: Any) -> R: ...
 
 
 def run(

@@ -57,7 +57,7 @@ class Program:
             process.returncode = 0  # Only the parent can wait for it.
 
 
-def _start() -> "subprocess.Popen[bytes]":
+def _start() -> subprocess.Popen[bytes]:
     path = shutil.which("interlok-ha")
     if not path:
         raise Error(f"interlok_ha.testing needs the program interlok-ha, which is not in PATH; {INSTALL}")
@@ -70,7 +70,7 @@ def _start() -> "subprocess.Popen[bytes]":
     )
 
 
-def _exchange(process: "subprocess.Popen[bytes]", command: Json) -> Json:
+def _exchange(process: subprocess.Popen[bytes], command: Json) -> Json:
     assert process.stdin and process.stdout
     with contextlib.suppress(BrokenPipeError):  # The output says why the process has ended.
         process.stdin.write(encode(command) + b"\n")
@@ -81,7 +81,7 @@ def _exchange(process: "subprocess.Popen[bytes]", command: Json) -> Json:
 
     try:
         return dict(decode(line))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         said = line.decode(errors="replace").strip() or "it has ended"
         raise Error(
             f"the program interlok-ha in PATH serves no tests ({said:.1000}); "

@@ -192,7 +192,7 @@ class Runner:
                     self._execute(attempt)
         ended.result()
 
-    def _await_root(self, ended: "concurrent.futures.Future[None]") -> None:
+    def _await_root(self, ended: concurrent.futures.Future[None]) -> None:
         """Wait for the end of the first run. The engine skips time only meanwhile."""
         name = {"workflow": self._root[0], "id": self._root[1]}
         try:
@@ -251,7 +251,7 @@ def _run_plain(workflow: Workflow[..., Any], attempt: Attempt) -> None:
     def call(*args: Any, **kwargs: Any) -> Any:
         try:
             return workflow._fn(*args, **kwargs)
-        except (Exception, Suspended, SystemExit):
+        except Exception, Suspended, SystemExit:
             raise
         except BaseException as e:
             interrupts.append(e)
