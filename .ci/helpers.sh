@@ -1,6 +1,8 @@
 # What the steps of .ci/run have in common.
 
 KUBERNETES=1.31
+JDK=25
+MAVEN=3.10.3
 
 night() { [ -n "${NIGHT:-}" ]; }
 
@@ -74,6 +76,30 @@ from_conda() {
 		micromamba create -qy -p "$prefix" -c conda-forge "${@:2}" >&2 && touch "$prefix/complete"
 	) 9<"$ROOT/.golangci.yml" || return
 	echo "$prefix/bin"
+}
+
+# conda_java prints the prefix of conda-forge's JDK and Maven.
+conda_java() { from_conda "jdk-$JDK" "openjdk=$JDK" maven | sed 's#/bin$##'; }
+
+# need_jdk puts our version of the JDK on the step's PATH. Where that is not the default, it needs micromamba.
+need_jdk() {
+	[[ $(javac --version 2>&1) != *"javac $JDK"* ]] || return 0
+	JAVA_HOME=$(conda_java)/lib/jvm
+	export JAVA_HOME PATH=$JAVA_HOME/bin:$PATH
+}
+
+# need_maven does the same for the JDK and Maven. The Maven of conda-forge is older, and only fetches ours.
+need_maven() {
+	need_jdk
+	[[ $(mvn --version 2>&1) != *"Apache Maven ${MAVEN%.*}."* ]] || return 0
+	PATH=$(conda_java)/bin:$PATH from_maven "org.apache.maven:apache-maven:$MAVEN:tar.gz:bin"
+	tar -xzf "$tmp/apache-maven-$MAVEN-bin.tar.gz" -C "$tmp"
+	PATH=$tmp/apache-maven-$MAVEN/bin:$PATH
+}
+
+# from_maven ARTIFACT copies an artifact of Maven into $tmp.
+from_maven() {
+	mvn -q -B org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy -Dartifact="$1" -DoutputDirectory="$tmp"
 }
 
 # go_tool NAME VERSION PACKAGE ARG... runs a tool that is written in Go. Compiling one takes up to minutes, so

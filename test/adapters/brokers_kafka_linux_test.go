@@ -74,7 +74,7 @@ func (c *kafkaCluster) startFake(t *testing.T, brokers int) {
 func (c *kafkaCluster) startReal(t *testing.T, brokers int) {
 	dir, controller := t.TempDir(), system.FreeAddr(t)
 	command(t, exec.Command("mvn", "--quiet", "--batch-mode", "--file", "testdata/kafka/pom.xml",
-		"org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies", "-DoutputDirectory="+dir+"/lib"))
+		"org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies", "-DoutputDirectory="+dir+"/lib"))
 	hosts := filepath.Join(dir, "hosts") // otherwise Java would look up the machine's name in the DNS
 	check(t, os.WriteFile(hosts, []byte("127.0.0.1 localhost "+must(os.Hostname())), 0o600))
 	java := func(args ...string) *exec.Cmd {

@@ -6,8 +6,8 @@
 //
 // By default the test takes httphook.Middleware, a plain workflow with a producer, and franz.Consume with kfake. With
 // -all it also takes gRPC, Watermill with the test itself as the broker, and NATS JetStream. With -full the
-// load is higher, and it starts a real Kafka and a real RabbitMQ. That needs Debian's packages default-jre-headless,
-// maven and rabbitmq-server; Maven fetches Kafka.
+// load is higher, and it starts a real Kafka and a real RabbitMQ. That needs Java 25, Maven 3.10 and Debian's package
+// rabbitmq-server; Maven fetches Kafka.
 //
 // TestSituations runs one table of situations through all six sources, with a cluster in memory. It needs no
 // SYSTEM_TESTS. `make reference` prints that table, so add a row for each rule that all adapters have to share.

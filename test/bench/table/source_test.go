@@ -14,7 +14,7 @@ import (
 
 const (
 	dbosForPython = "3.9.0"
-	aspectJ       = "1.9.24"
+	aspectJ       = "1.9.27"
 )
 
 // source is a tree of this project. Its methods build a program once, and return the words that run it.
@@ -115,7 +115,7 @@ func installDBOS(t *testing.T) (python string) {
 func installAspectJ(t *testing.T) (jar string) {
 	jar = cached(t, "aspectjweaver-"+aspectJ+".jar")
 	if !exists(jar) {
-		lab.Do(t, ".", "mvn", "-q", "-B", "org.apache.maven.plugins:maven-dependency-plugin:3.6.0:copy",
+		lab.Do(t, ".", "mvn", "-q", "-B", "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy",
 			"-Dartifact=org.aspectj:aspectjweaver:"+aspectJ, "-DoutputDirectory="+filepath.Dir(jar))
 	}
 	return jar
