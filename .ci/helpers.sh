@@ -136,7 +136,8 @@ lint() {
 	# is shared with a checkout that has since been removed would report them, so each checkout has its own.
 	local -x GOLANGCI_LINT_CACHE
 	GOLANGCI_LINT_CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/interlok-ha/lint-$(cksum <<<"$ROOT" | cut -d' ' -f1)
-	go_tool golangci-lint 2.12.2 github.com/golangci/golangci-lint/v2/cmd/golangci-lint \
+	# The linter refuses source for a later Go than the one that has built it, so it is compiled here.
+	go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0 \
 		run --allow-parallel-runners --config="$ROOT/.golangci.yml" "${@:2}"
 }
 
