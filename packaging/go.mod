@@ -4,7 +4,7 @@ module github.com/interlok-ha/interlok-ha/packaging
 go 1.27.4
 
 require (
-	github.com/goreleaser/nfpm/v2 v2.49.2
+	github.com/goreleaser/nfpm/v2 v2.49.1
 	github.com/spf13/cobra v1.10.2
 )
 
