@@ -103,7 +103,7 @@ async def status(id: str) -> Status:
         return await checkout.wait_async(id, timeout=0.1)
     except TimeoutError:
         return Status(state="open")
-    except (interlok_ha.Failed, interlok_ha.GivenUp):
+    except interlok_ha.Failed, interlok_ha.GivenUp:
         return Status(state="failed")
 
 
