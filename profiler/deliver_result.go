@@ -1,7 +1,6 @@
 package profiler
 
 import (
-	"encoding"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -84,10 +83,7 @@ func checkResultType(t reflect.Type) error {
 
 // whyUnstorable returns why JSON would store nothing of t, or "". outer lists the types that contain t.
 func whyUnstorable(t reflect.Type, outer []reflect.Type) string {
-	pointer := reflect.PointerTo(t)
-	encodesItself := pointer.Implements(reflect.TypeFor[json.Marshaler]()) ||
-		pointer.Implements(reflect.TypeFor[encoding.TextMarshaler]())
-	if encodesItself || slices.Contains(outer, t) {
+	if storedjson.WritesItself(t) || slices.Contains(outer, t) {
 		return ""
 	}
 

@@ -45,12 +45,12 @@ func CheckSkipped[T any](b []byte) error {
 // addsFields reports whether the JSON of t may have fields that decoding does not read. That is so if t, or a type
 // inside it, has the method MarshalJSON but no UnmarshalJSON. seen has the types that were already visited.
 func addsFields(t reflect.Type, seen map[reflect.Type]bool) bool {
-	if seen[t] || reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) {
+	if seen[t] || readsOwnJSON(t) {
 		return false
 	}
 
 	seen[t] = true
-	if reflect.PointerTo(t).Implements(reflect.TypeFor[json.Marshaler]()) {
+	if writesOwnJSON(t) {
 		return true
 	}
 

@@ -29,11 +29,11 @@ func checkFields(stored any, t reflect.Type) (err error) {
 	list, _ := stored.([]any)
 
 	switch {
-	case len(object)+len(list) == 0, reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()):
+	case len(object)+len(list) == 0, readsOwnJSON(t):
 		return nil
 	case t.Kind() == reflect.Pointer:
 		return checkFields(stored, t.Elem())
-	case reflect.PointerTo(t).Implements(reflect.TypeFor[json.Marshaler]()):
+	case writesOwnJSON(t):
 		return compareFields(stored, reencodedTree(stored, t), renamedField)
 	case t.Kind() == reflect.Struct:
 		for _, name := range slices.Sorted(maps.Keys(object)) {

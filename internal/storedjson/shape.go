@@ -2,7 +2,6 @@ package storedjson
 
 import (
 	"cmp"
-	"encoding"
 	"encoding/json"
 	"reflect"
 	"slices"
@@ -49,10 +48,9 @@ func shapeOf(t reflect.Type) *shape {
 	return s.(*shape)
 }
 
+// hasOwnEncoding leaves out json.Number, which writes a plain number that an interface gets back as a float64.
 func hasOwnEncoding(t reflect.Type) bool {
-	pointer := reflect.PointerTo(t)
-	return readsItself(t) || pointer.Implements(reflect.TypeFor[json.Marshaler]()) ||
-		pointer.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+	return t != reflect.TypeFor[json.Number]() && (readsItself(t) || WritesItself(t))
 }
 
 // isLossless reports whether t has no unexported field and no interface in any of its parts, apart from the types that

@@ -1,7 +1,6 @@
 package storedjson
 
 import (
-	"encoding"
 	"encoding/json"
 	"reflect"
 )
@@ -78,13 +77,6 @@ func stripObject(b json.RawMessage, t reflect.Type) json.RawMessage {
 
 	b, _ = json.Marshal(object) // Its parts are valid JSON.
 	return b
-}
-
-// readsItself reports whether t has its own method for decoding JSON or text.
-func readsItself(t reflect.Type) bool {
-	pointer := reflect.PointerTo(t)
-	return pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) ||
-		pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
 // survivesRoundTrip reports whether the decoded value read has everything that the original v has, also in fields that
