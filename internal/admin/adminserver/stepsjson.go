@@ -3,6 +3,7 @@ package adminserver
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"slices"
@@ -79,39 +80,24 @@ func parseStep(s *admin.Step, raw []byte) error {
 }
 
 // wrongFields returns the names of a step's fields that are unknown, null or given twice. json.Unmarshal accepts those.
-// The fields are read into a map, because json.Decoder.Token is much slower.
 func wrongFields(step []byte) (wrong []string) {
-	var fields map[fieldName]isNull
-	_ = json.Unmarshal(step, &fields) // The caller has decoded the same text.
+	// The caller has decoded the same text, so reading it cannot fail.
+	dec := jsontext.NewDecoder(bytes.NewBuffer(step), json.DefaultOptionsV1())
+	_, _ = dec.ReadToken() // the opening brace
 
 	given := 0 // a bit for each field that was given
-	for name, null := range fields {
-		field := slices.Index(stepFields, *name.text)
-		if field < 0 || given&(1<<field) != 0 || null {
-			wrong = append(wrong, *name.text)
+	for dec.PeekKind() == jsontext.KindString {
+		token, _ := dec.ReadToken()
+		name := token.String()
+		field := slices.Index(stepFields, name)
+		if field < 0 || given&(1<<field) != 0 || dec.PeekKind() == jsontext.KindNull {
+			wrong = append(wrong, name)
 		} else {
 			given |= 1 << field
 		}
+		_ = dec.SkipValue()
 	}
 	return wrong
-}
-
-// fieldName is the name of a field in a JSON object. Each has a pointer of its own, so a map keeps equal names apart.
-type fieldName struct{ text *string }
-
-// UnmarshalText implements [encoding.TextUnmarshaler].
-func (n *fieldName) UnmarshalText(text []byte) error {
-	n.text = new(string(text))
-	return nil
-}
-
-// isNull is decoded from any JSON value, and says whether that was null.
-type isNull bool
-
-// UnmarshalJSON implements [json.Unmarshaler].
-func (n *isNull) UnmarshalJSON(value []byte) error {
-	*n = string(value) == "null"
-	return nil
 }
 
 // checkStep returns an error if the fields of the step contradict each other.
