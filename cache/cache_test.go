@@ -160,8 +160,7 @@ func TestTakeOverAndOrphans(t *testing.T) {
 func BenchmarkPut(b *testing.B) {
 	for _, keys := range []int{1000, 100_000} {
 		b.Run(fmt.Sprint(keys), func(b *testing.B) {
-			ctx, cancel := context.WithCancel(context.Background())
-			defer cancel()
+			ctx := b.Context()
 			open := func(name string) *Cache {
 				c, err := Open(Config{Cluster: "bench", Name: name, Bind: netip.MustParseAddrPort("127.0.0.1:0")})
 				if err != nil {

@@ -425,7 +425,7 @@ func (i *instance) wantVisible(want map[string]string) {
 	i.t.Helper()
 	n := i.named()
 	got := map[string]string{}
-	for _, key := range strings.Split("abcde", "") {
+	for key := range strings.SplitSeq("abcde", "") {
 		if e, ok := n.Get(key); ok {
 			got[key] = string(e.Value)
 		}

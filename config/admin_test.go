@@ -87,7 +87,7 @@ func TestAdminRelations(t *testing.T) {
 		{"listen=127.0.0.1:1 token.file=empty", "holds no token; make one with `interlok-ha keygen", ""},
 	} {
 		var sets []string
-		for _, set := range strings.Fields(tt.sets) {
+		for set := range strings.FieldsSeq(tt.sets) {
 			key, value, _ := strings.Cut(set, "=")
 			if strings.Contains(key, ".") { // a file
 				value = at(value)

@@ -129,7 +129,7 @@ func TestEhcacheValues(t *testing.T) {
 			}
 			return wrap(fmt.Sprintf(tt.element, tt.name+"="+value))
 		}
-		for _, c := range strings.Split(tt.good, "|") {
+		for c := range strings.SplitSeq(tt.good, "|") {
 			value, want, _ := strings.Cut(c, "→")
 			s, err := loadEhcache(t, text(value))
 			if err != nil {
@@ -152,7 +152,7 @@ func TestEhcacheValues(t *testing.T) {
 		if tt.bad == "" {
 			continue
 		}
-		for _, c := range strings.Split(tt.bad, "|") {
+		for c := range strings.SplitSeq(tt.bad, "|") {
 			value, want, _ := strings.Cut(c, "→")
 			_, err := loadEhcache(t, text(value))
 			name := tt.name[strings.LastIndexAny(tt.name, ",=")+1:]

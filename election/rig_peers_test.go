@@ -174,7 +174,7 @@ func votersNamed(quorum uint8, names string) announce.Voters {
 // votersInWords returns a text such as "2 of ab'c". An apostrophe follows a voter whose mark is not 1.
 func votersInWords(v announce.Voters) string {
 	names := ""
-	for _, name := range strings.Split("abcde", "") {
+	for name := range strings.SplitSeq("abcde", "") {
 		i, sameMark := v.Find(voterSeatNamed(name))
 		if sameMark {
 			names += name

@@ -14,7 +14,7 @@ import (
 func (j *fileJob) deliverArchive(members, refused string) error {
 	var header, present string
 	headers := func(yield func(*string, error) bool) {
-		for _, member := range strings.Fields(members) {
+		for member := range strings.FieldsSeq(members) {
 			header, present = member, member
 			if !yield(&header, nil) {
 				return

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -100,11 +101,9 @@ const misplacedRestore = "--restore stands behind the two dashes, so it goes to 
 // refuseMisplacedRestore refuses a command to which init's flag --restore was appended, because the cluster would start
 // empty. A service may have a flag of that name too, so only a flag that names one of our backups is refused.
 func refuseMisplacedRestore(command []string) error {
-	for _, file := range restoreArguments(command) {
-		if isBackup(file) {
-			return cli.UsageError(misplacedRestore,
-				"write it first: "+shell.Plain(shell.Interlok("init --restore FILE ... -- COMMAND")))
-		}
+	if slices.ContainsFunc(restoreArguments(command), isBackup) {
+		return cli.UsageError(misplacedRestore,
+			"write it first: "+shell.Plain(shell.Interlok("init --restore FILE ... -- COMMAND")))
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func TestTowards(t *testing.T) {
 		"172.16.0.1":                "",
 	} {
 		var list []netip.AddrPort
-		for _, p := range strings.Fields(peers) {
+		for p := range strings.FieldsSeq(peers) {
 			list = append(list, netip.AddrPortFrom(ip(p), 2710))
 		}
 		got := ""

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -12,8 +13,8 @@ import (
 // Lookup returns the value of a variable in an environment like that of os.Environ, or "". If a name is there
 // several times, the last one counts.
 func Lookup(environ []string, name string) string {
-	for i := len(environ) - 1; i >= 0; i-- {
-		if n, v, ok := strings.Cut(environ[i], "="); ok && n == name {
+	for _, entry := range slices.Backward(environ) {
+		if n, v, ok := strings.Cut(entry, "="); ok && n == name {
 			return v
 		}
 	}

@@ -278,7 +278,7 @@ func (m *Machine) Processes(cgroup string) (pids []int) {
 			return nil // it is just going
 		}
 		b, _ := os.ReadFile(path + "/cgroup.procs")
-		for _, word := range strings.Fields(string(b)) {
+		for word := range strings.FieldsSeq(string(b)) {
 			pid, _ := strconv.Atoi(word)
 			pids = append(pids, pid)
 		}

@@ -175,7 +175,7 @@ func (tt *timerTable) slave() *machine.Machine {
 func (tt *timerTable) newRuns() map[string]int {
 	runs := map[string]int{}
 	for _, m := range tt.Machines {
-		for _, job := range strings.Fields(m.Do("cat", "/srv/jobs")) {
+		for job := range strings.FieldsSeq(m.Do("cat", "/srv/jobs")) {
 			runs[job]++
 		}
 	}

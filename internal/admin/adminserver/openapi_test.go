@@ -638,9 +638,7 @@ func document() object {
 		}
 		for _, name := range op.params {
 			p := object{"name": name, "in": "query"}
-			for k, v := range parameters[name] {
-				p[k] = v
-			}
+			maps.Copy(p, parameters[name])
 			params = append(params, p)
 		}
 		for i, method := range strings.Fields(op.methods) {

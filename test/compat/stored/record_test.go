@@ -338,7 +338,7 @@ func recordUnits(t *testing.T) {
 	m.Do("chmod", "755", "/usr/bin/interlok-ha")
 	m.Do("interlok-ha", "unit", "setup", timer)
 
-	for _, path := range strings.Fields(m.Do("grep", "-rl", "interlok-ha unit setup", folder)) {
+	for path := range strings.FieldsSeq(m.Do("grep", "-rl", "interlok-ha unit setup", folder)) {
 		write(filepath.Join("units", strings.TrimPrefix(path, folder)), fmt.Sprintln(m.Do("cat", path)))
 	}
 }

@@ -200,7 +200,7 @@ func asUser(account *user.User, service map[string]string) []string {
 // groupsOf returns the ids of the groups of a service that runs under the given account.
 func groupsOf(account *user.User, service map[string]string) []string {
 	groups, _ := account.GroupIds() // after an error the account has only its own group
-	for _, name := range strings.Fields(service["Group"] + " " + service["SupplementaryGroups"]) {
+	for name := range strings.FieldsSeq(service["Group"] + " " + service["SupplementaryGroups"]) {
 		if group, err := user.LookupGroup(name); err == nil {
 			name = group.Gid
 		}
