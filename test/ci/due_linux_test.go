@@ -17,7 +17,7 @@ mkdir -p test/compat/testdata "$(dirname "$1")"
 git write-tree >test/compat/testdata/latest
 echo changed >"$1"
 git add "$1"
-echo 'need() { exit 0; }' >>.ci/helpers.sh
+echo 'need_maven() { exit 0; }' >>.ci/helpers.sh
 bash .ci/run java
 `
 
