@@ -29,6 +29,7 @@ jobs:
         with:
           fetch-depth: 0 # .ci/run compares with released commits
       - run: git config --global --add safe.directory '*' # the checkout belongs to another user
+      - uses: mamba-org/setup-micromamba@v3 # Debian lacks our versions of Python and Java
       - run: bash .ci/run job ${{ matrix.job }}
       - id: go
         run: go env GOVERSION | sed 's/^go/version=/' >>"$GITHUB_OUTPUT"

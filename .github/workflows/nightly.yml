@@ -45,8 +45,7 @@ jobs:
         with:
           fetch-depth: 0 # .ci/run compares with released commits
       - run: git config --global --add safe.directory '*' # the checkout belongs to another user
-      # Debian lacks Kubernetes, MySQL and mdBook, so these steps take them from conda-forge.
-      - if: contains(matrix.steps, 'kubernetes') || contains(matrix.steps, 'witness') || matrix.steps == 'site'
-        uses: mamba-org/setup-micromamba@v3
+      # Debian lacks Kubernetes, MySQL, mdBook and our versions of Python and Java, so they come from conda-forge.
+      - uses: mamba-org/setup-micromamba@v3
       - name: SEED=${{ env.SEED }} .ci/run nightly ${{ matrix.steps }}
         run: bash .ci/run nightly ${{ matrix.steps }}
