@@ -17,7 +17,7 @@ copy_programs() {
 	for program; do
 		echo "$program"
 		ldd "$program" | grep -o '/[^ ]*' || true
-	done | sort -u | xargs cp -L --parents -t "$root"
+	done | xargs realpath -s | sort -u | xargs cp -L --parents -t "$root"
 }
 
 build_pause() {
