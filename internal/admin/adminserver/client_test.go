@@ -79,8 +79,8 @@ func TestClientErrors(t *testing.T) {
 	if _, err := adminclient.New(path).Status(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("a caller who gave up: %v", err)
 	}
-	for range adminclient.New(path).Events(ctx) {
-		t.Error("events for a caller who gave up")
+	for event, err := range adminclient.New(path).Events(ctx) {
+		t.Errorf("a caller who gave up gets the event %v and the error %v, want neither", event, err)
 	}
 }
 
