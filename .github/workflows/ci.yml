@@ -56,6 +56,9 @@ jobs:
         with:
           distribution: temurin
           java-version: 25
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - uses: docker/setup-qemu-action@v4 # the Dockerfile runs the program once
       - uses: mamba-org/setup-micromamba@v3
       - name: Site # a broken link ends the release before anything is published

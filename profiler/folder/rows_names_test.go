@@ -47,7 +47,10 @@ func TestSingleDeclaredColumn(t *testing.T) {
 		{"ΕΊΔΟΣ", "είδος\ncup\n", []string{"cup"}},
 	} {
 		var got []string
-		for row := range Rows(strings.NewReader(c.file), c.column) {
+		for row, err := range Rows(strings.NewReader(c.file), c.column) {
+			if err != nil {
+				t.Errorf("reading %q has failed: %v", c.file, err)
+			}
 			got = append(got, row[c.column])
 		}
 		if !slices.Equal(got, c.want) {
