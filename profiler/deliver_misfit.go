@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/storedjson"
 )
 
 // A new release of the program may change the type of a result that is already stored. An HTTP handler reduces the
@@ -46,7 +47,7 @@ func (s *misfits) unread(effects *effectTable) *misfit {
 // noteMisfit remembers why the stored result of an effect could not be decoded as t, and returns the error for that.
 func (a *attempt) noteMisfit(n effectName, t reflect.Type, why error) error {
 	what := fmt.Sprintf("profiler: the stored result of the effect %q does not fit the type %v", n.name, t)
-	m := &misfit{err: fmt.Errorf("%s: %w", what, why), text: what + ": " + withoutValue(why)}
+	m := &misfit{err: fmt.Errorf("%s: %w", what, why), text: what + ": " + withoutValue(why, t)}
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -54,11 +55,16 @@ func (a *attempt) noteMisfit(n effectName, t reflect.Type, why error) error {
 	return m.err
 }
 
-// withoutValue describes a decoding error without quoting a value.
-func withoutValue(err error) string {
+// withoutValue describes an error of decoding the type t, without quoting a value or the key of a map.
+func withoutValue(err error, t reflect.Type) string {
 	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		plain := *mismatch
 		plain.Value, _, _ = strings.Cut(plain.Value, " ") // "number 12.5" becomes "number"
+		plain.Err = nil
+		plain.Field = storedjson.WithoutKeys(plain.Field, t)
+		if plain.Field == "" {
+			plain.Struct = ""
+		}
 		return plain.Error()
 	}
 

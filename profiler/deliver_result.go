@@ -34,7 +34,7 @@ func encodeResult[T any](result *T) ([]byte, error) {
 	switch {
 	case err != nil:
 		const remedy = "return only what later steps need"
-		return nil, fmt.Errorf("its JSON cannot be read back: %s; %s", withoutValue(err), remedy)
+		return nil, fmt.Errorf("its JSON cannot be read back: %s; %s", withoutValue(err, reflect.TypeFor[T]()), remedy)
 	case !skipped:
 		if err := storedjson.CheckLoss(*result); err != nil {
 			return nil, err

@@ -79,6 +79,33 @@ func fieldType(t reflect.Type, name string) (found reflect.Type) {
 	return found
 }
 
+// WithoutKeys reduces the path of a [json.UnmarshalTypeError] to the names of fields inside t. The path also has the
+// keys of maps, which are data. A key may contain a dot, so the position of a name does not show what it is.
+func WithoutKeys(path string, t reflect.Type) string {
+	isData := func(name string) bool { return !containsField(t, name, map[reflect.Type]bool{}) }
+	return strings.Join(slices.DeleteFunc(strings.Split(path, "."), isData), ".")
+}
+
+// containsField reports whether t, or a type inside it, has a field with this name in JSON. seen has the types that
+// were already visited.
+func containsField(t reflect.Type, name string, seen map[reflect.Type]bool) bool {
+	if seen[t] {
+		return false
+	}
+	seen[t] = true
+
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		return containsField(t.Elem(), name, seen)
+	case reflect.Struct:
+		return slices.ContainsFunc(shapeOf(t).fields, func(f shapeField) bool {
+			return f.isStored() && (strings.EqualFold(f.name, name) || containsField(f.typ, name, seen))
+		})
+	default:
+		return false
+	}
+}
+
 // reencodedTree decodes a stored tree into the type t, and returns the tree that this value encodes to. It returns nil
 // if that fails.
 func reencodedTree(stored any, t reflect.Type) any {
