@@ -3,26 +3,27 @@ package report
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 )
 
 // Quote appends s to b as a JSON string. Bytes that are not valid UTF-8 become U+FFFD.
 func Quote(b []byte, s string) []byte {
-	if s == "" { // Most fields of a line are empty.
-		return append(b, `""`...)
-	}
-
-	quoted, _ := json.Marshal(s) // A string can always be encoded.
-	return append(b, quoted...)
+	b, _ = jsontext.AppendQuote(b, s) // The error only reports that bytes were replaced.
+	return b
 }
 
-// Unquote decodes a JSON string.
+// Unquote decodes a JSON string. Bytes that are not valid UTF-8, and halves of surrogate pairs, become U+FFFD.
 func Unquote(field []byte) (_ string, ok bool) {
-	if string(field) == `""` {
+	if string(field) == `""` { // Most fields of a line are empty.
 		return "", true
 	}
 
-	var text string
-	isString := bytes.HasPrefix(field, []byte(`"`)) // Unmarshal would also accept null.
-	ok = isString && json.Unmarshal(field, &text) == nil
-	return text, ok
+	text, err := jsontext.AppendUnquote(nil, field)
+	if err == nil {
+		return string(text), true
+	}
+
+	// The error may only report such a replacement.
+	isString := bytes.HasPrefix(field, []byte(`"`)) && json.Valid(field)
+	return string(text), isString
 }
