@@ -6,7 +6,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
-	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 )
 
 // A diverged entry is one that a former master wrote and its successor never received. A slave sends its diverged

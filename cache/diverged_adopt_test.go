@@ -12,7 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
-	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 )
 
 // refusals returns how many diverged entries the events report as refused.

@@ -1,6 +1,6 @@
 package cache
 
-import "github.com/interlok-ha/interlok-ha/internal/archive"
+import "github.com/interlok-ha/interlok-ha/internal/message/archive"
 
 // Without a quorum, a network partition can leave two masters, each of which writes its own archive of evicted message
 // ids. Afterwards the remaining master merges the two. A note is an entry of the archive that says for how long a

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 )
 
 // A slave does not append a pending diverged entry of the archive to its log. A record of its own would take the number

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
-	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 )
 
 // withOrdersWorkflow makes each value a message of the workflow "orders", so that promises are possible.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
-	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 )
 
 // storeCopy is a copy whose log a test writes record by record.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
-	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 )
 
 // archiveState is the state that a copy derives from the entries of the archive, which remembers the ids of evicted

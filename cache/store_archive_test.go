@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
-	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 )
 
 // The archive stores the hashes of ids in segments. One id is in a segment from 10 ms, and twice in one from 20 ms.

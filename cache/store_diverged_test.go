@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
-	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 )
 
 // A copy that receives a dropped diverged entry in a snapshot remembers it, but does not list it for users.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
-	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 )
 
 // The cache keeps 2 plain entries and 20 messages, and 30 of each are written. Each kind evicts only its own.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
-	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 )
 
 // A history of maxRememberedTerms may have lost earlier terms, so a copy that ends before it cannot be compared. The

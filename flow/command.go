@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
-	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
 
@@ -50,7 +50,7 @@ func Run(ctx context.Context, workflows ...Definition) error {
 	}
 	defer h.Close()
 
-	if report.Standby() {
+	if stream.Standby() {
 		awaitMastership(ctx)
 	}
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/flow"
-	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -22,8 +22,8 @@ func TestRunInWarmStandbyWaitsForMastershipFirst(t *testing.T) {
 	requests := make(chan string, 9)
 	ctx, stop := context.WithCancel(t.Context())
 	server := http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == report.GreetingPath {
-			w.Header().Set(report.LevelHeader, r.Header.Get(report.LevelHeader))
+		if r.URL.Path == stream.GreetingPath {
+			w.Header().Set(stream.LevelHeader, r.Header.Get(stream.LevelHeader))
 			return
 		}
 

@@ -11,7 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/instance/internal/work"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )

@@ -16,7 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // Only the master knows what is wrong with the messages, and how far each copy is behind. A slave requests that in the

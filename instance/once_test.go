@@ -10,7 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // pauseProof has the settings of an instance that neither restarts its election nor loses its lease when its process is

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // An operator may acknowledge thousands of ended deliveries at once. Rewriting each of them would make the cache keep

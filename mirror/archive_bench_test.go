@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 var archivedIDs = flag.String("ids", "0,1000000,10000000", "the numbers of messages for BenchmarkArchive")

@@ -1,6 +1,6 @@
 package mirror
 
-import "github.com/interlok-ha/interlok-ha/internal/ledger"
+import "github.com/interlok-ha/interlok-ha/internal/message/ledger"
 
 var _ ledger.DeposedStore = (*ledgerStore)(nil)
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // due returns the ledger's answer to a poll of Resume.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 func TestReportedReadsOnlyWhatItsAnswerHasRoomFor(t *testing.T) {

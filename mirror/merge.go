@@ -5,7 +5,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // Merge is the [cache.Config].Merge for messages. current is the master's record of an id, or nil, and diverged is the

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 func TestTidyingKeepsTheTimeOfTheLastChangeInNoMoreBytes(t *testing.T) {

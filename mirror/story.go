@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // The story of a delivery is the history of its attempts. Only an operator reads it, but it competes for memory with

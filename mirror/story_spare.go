@@ -1,6 +1,6 @@
 package mirror
 
-import "github.com/interlok-ha/interlok-ha/internal/ledger"
+import "github.com/interlok-ha/interlok-ha/internal/message/ledger"
 
 // Operators search for the messages that are not done by the errors of their effects. So such a message keeps its story
 // beyond the share that stories have, but only in spare memory, which the cache reclaims before it evicts anything.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // peek returns the record of a message, without delaying its eviction.

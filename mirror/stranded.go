@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 )
 
 // This file finds the stranded messages, and keeps them in the cache; see [ledger.Record.IsStranded]. They cannot be

@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -28,7 +28,7 @@ type remoteInstance struct {
 
 // instanceOfCommand returns the instance that the environment names. Its socket is empty if there is none.
 func instanceOfCommand() remoteInstance {
-	return remoteInstance{socket: report.Socket(), cluster: report.Cluster()}
+	return remoteInstance{socket: stream.Socket(), cluster: stream.Cluster()}
 }
 
 // findInstance returns the instance that runs this program, as its command or as a unit.
@@ -49,7 +49,7 @@ func advisedCluster() shell.Target {
 // into the environment, because that would also switch on the woven hooks of this program and of its children.
 func instanceOfUnit() (remoteInstance, error) {
 	found := remoteInstance{ofUnit: true}
-	path := report.Credential()
+	path := stream.Credential()
 	if path == "" {
 		return found, errNoInstance
 	}
@@ -84,7 +84,7 @@ func instanceOfUnit() (remoteInstance, error) {
 
 // withRemedy adds the remedy to an error that the user of a unit has caused.
 func (r remoteInstance) withRemedy(err error) error {
-	isRefused := errors.Is(err, fs.ErrPermission) || errors.Is(err, report.ErrOtherUser)
+	isRefused := errors.Is(err, fs.ErrPermission) || errors.Is(err, stream.ErrOtherUser)
 	if r.ofUnit && isRefused {
 		return fmt.Errorf("%w; %s", err, needsInstancesUser)
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // A handler may run its inner deliveries in an errgroup. If a planned stop refuses one of them, the group cancels the

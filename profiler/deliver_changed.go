@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"math"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // If a caller repeats an HTTP request with the same idempotency key but other content, the repetition is refused with

@@ -7,7 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/failure"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // partTry is one try of a part of Each. The part's effect and the effects inside it refer to it.

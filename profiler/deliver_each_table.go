@@ -1,6 +1,6 @@
 package profiler
 
-import "github.com/interlok-ha/interlok-ha/internal/ledger"
+import "github.com/interlok-ha/interlok-ha/internal/message/ledger"
 
 // eachTable has the calls of Each in one attempt. The attempt's mutex guards it.
 type eachTable struct {

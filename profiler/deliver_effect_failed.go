@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // The response of a handler can hide a failure: GraphQL answers 200 in any case, and some handlers answer each error

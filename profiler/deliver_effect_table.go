@@ -5,7 +5,7 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // effectName identifies an effect within its message.

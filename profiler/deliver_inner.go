@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // This file creates the profiler's message for a delivery, and lets the steps of Step.Do, Step.Begin and Wrap run

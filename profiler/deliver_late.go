@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // A goroutine that outlives its handler or its part gets an error from each effect, and nobody sees that error. If the

@@ -8,7 +8,7 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/storedjson"
 )
 

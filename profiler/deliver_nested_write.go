@@ -4,7 +4,7 @@ import (
 	"log/slog"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // Each try of folder.Produce has to write its whole file, but skips the completed effects inside it. So what such an

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // This file compares the last run of a rehearsal with the earlier ones. It only warns, because a correct handler can

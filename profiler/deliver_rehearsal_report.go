@@ -4,7 +4,7 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // This file reports on a rehearsal to the log, and to the instance, which prints a summary when it ends.

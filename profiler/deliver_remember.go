@@ -3,7 +3,7 @@ package profiler
 import (
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 )
 
 // Remember makes [Step.Deliver] recognise a message of this workflow for at least d after it has ended, in place of

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
 // standby makes a command that was started in warm standby wait until its instance is master. A nil *standby never
@@ -18,7 +18,7 @@ type standby struct {
 }
 
 func newStandby() *standby {
-	if !report.Standby() {
+	if !stream.Standby() {
 		return nil
 	}
 	return &standby{answered: make(chan struct{})}
@@ -53,7 +53,7 @@ func (s *standby) wait(ctx context.Context) error {
 
 // awaitMastership blocks until the instance that has started this program is master.
 func awaitMastership(ctx context.Context) error {
-	if _, err := report.Get(ctx, report.Socket(), "/v1/wait"); err != nil {
+	if _, err := stream.Get(ctx, stream.Socket(), "/v1/wait"); err != nil {
 		return fmt.Errorf("wait for mastership: %w", err)
 	}
 	return nil

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // Graceful lets a running handler of the workflow begin further effects during a planned stop, so that its message need

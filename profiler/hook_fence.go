@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
-	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
 // Errors of a step made with [Fence]. Callers can compare them with errors.Is.
@@ -124,7 +124,7 @@ func (r *record) keepLease() (stop func()) {
 		return func() {}
 	}
 
-	stream, err := report.OpenCalls(r.profiler.failover.instance.socket)
+	stream, err := stream.OpenCalls(r.profiler.failover.instance.socket)
 	if err != nil { // The instance is gone, so the lease has to expire.
 		return func() {}
 	}
@@ -137,5 +137,5 @@ func (r *record) keepLease() (stop func()) {
 // fencedTenant passes the renewals of the lease to a Remote, for as long as a fenced step runs.
 type fencedTenant struct{ *ledger.Remote }
 
-// Exclude implements [report.Tenant]. The lease then expires.
+// Exclude implements [stream.Tenant]. The lease then expires.
 func (*fencedTenant) Exclude() {}

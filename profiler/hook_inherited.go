@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
 // Unfinished is a message that a previous master, or an earlier run of this program, has left in flight.
@@ -51,10 +51,10 @@ func Inherited(ctx context.Context) ([]Unfinished, error) {
 }
 
 func inherited(ctx context.Context) (list []Unfinished, _ error) {
-	if report.Socket() == "" {
+	if stream.Socket() == "" {
 		return nil, errors.New(needsInstance)
 	}
-	if report.Standby() {
+	if stream.Standby() {
 		if err := awaitMastership(ctx); err != nil {
 			return nil, err
 		}
@@ -65,7 +65,7 @@ func inherited(ctx context.Context) (list []Unfinished, _ error) {
 			Entries            []inFlightEntry
 			Next, NextEncoding string
 		}
-		if err := getJSON(ctx, report.Socket(), "/v1/in-flight?"+query.Encode(), &page); err != nil {
+		if err := getJSON(ctx, stream.Socket(), "/v1/in-flight?"+query.Encode(), &page); err != nil {
 			return nil, err
 		}
 
@@ -120,8 +120,8 @@ func (e inFlightEntry) messageWithPayload(ctx context.Context) (Unfinished, erro
 	var item struct {
 		Message struct{ Payload, PayloadEncoding string }
 	}
-	err = getJSON(ctx, report.Socket(), entryPath(m.ID), &item)
-	if missing, ok := errors.AsType[*report.Error](err); ok && missing.Kind == "unknown" {
+	err = getJSON(ctx, stream.Socket(), entryPath(m.ID), &item)
+	if missing, ok := errors.AsType[*stream.Error](err); ok && missing.Kind == "unknown" {
 		return m, nil // the entry was removed since it was listed
 	}
 
@@ -144,7 +144,7 @@ func decodeText(text, encoding string) ([]byte, error) {
 }
 
 func getJSON(ctx context.Context, socket, path string, into any) error {
-	body, err := report.Get(ctx, socket, path)
+	body, err := stream.Get(ctx, socket, path)
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,7 @@ package profiler
 import (
 	"context"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // A workflow inside another one of the same message counts as a service. If both are woven, the message stays in flight

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // This file translates the starts and ends of steps into calls of the ledger, which decides all that concerns the state

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // This file decides to which message a service or a producer belongs. The argument of such a step may have an id of its

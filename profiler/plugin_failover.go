@@ -7,8 +7,8 @@ import (
 	"os"
 	"sync/atomic"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
-	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
 // needsInstance is the remedy for a program that no instance has started.
@@ -30,7 +30,7 @@ type failover struct {
 // instead.
 func openFailover(cfg PluginConfig) (Plugin, error) {
 	instance := instanceOfCommand()
-	if err := report.Greet(context.Background(), instance.socket); errors.As(err, new(report.VersionError)) {
+	if err := stream.Greet(context.Background(), instance.socket); errors.As(err, new(stream.VersionError)) {
 		return nil, err
 	}
 	return newFailover(instance, cfg), nil

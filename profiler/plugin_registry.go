@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
 // failoverFactory is an alias for "failover" in a list of plugins. It is the class name of the failover
@@ -95,7 +95,7 @@ func lookUp(name string, extraNames []string) (Factory, error) {
 		return factory, nil
 	}
 	// The plugin failover is not in the registry, so that a program can register its own under that name.
-	if report.Socket() != "" {
+	if stream.Socket() != "" {
 		if name == "failover" {
 			return openFailover, nil
 		}

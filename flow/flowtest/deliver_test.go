@@ -9,8 +9,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/flow"
 	"github.com/interlok-ha/interlok-ha/flow/flowtest"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
-	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 

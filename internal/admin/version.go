@@ -4,17 +4,17 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 	"github.com/interlok-ha/interlok-ha/internal/release"
-	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
-// This file applies the rule of internal/report/version.go to the API and to its two clients.
+// This file applies the rule of internal/message/stream/version.go to the API and to its two clients.
 
 // StateUnsupported is the State of the error for a path, a parameter or a field that the instance does not know.
 const StateUnsupported = "unsupported"
 
 // AnnounceRelease adds the version and the level of this build to the header of a request or a response.
 func AnnounceRelease(h http.Header) {
-	h.Set(report.VersionHeader, release.Version)
-	h.Set(report.LevelHeader, strconv.Itoa(release.Level))
+	h.Set(stream.VersionHeader, release.Version)
+	h.Set(stream.LevelHeader, strconv.Itoa(release.Level))
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // maxEffectIDs limits the ids that an entry lists for one name, because a loop can run thousands of effects.

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/archive"
 	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
+	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 )
 
 // This part of the model plays histories on caches that are full by bytes. Its invariant is that a copy keeps every

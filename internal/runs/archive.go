@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/archive"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 

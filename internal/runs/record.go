@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/archive"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 

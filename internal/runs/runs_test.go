@@ -13,7 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	messages "github.com/interlok-ha/interlok-ha/internal/ledger"
+	messages "github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
 	"github.com/interlok-ha/interlok-ha/profiler/internal/consumer"
 )

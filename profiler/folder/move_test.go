@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // stepsOfAFile are the writes between the upload of the file "a" and its arrival in the folder "done".

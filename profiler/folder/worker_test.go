@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
 )
 
 func TestIDOfAFileNeverChanges(t *testing.T) {

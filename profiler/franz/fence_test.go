@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
-	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // The instance recognises a request that was answered with 409 only by this text.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // This file passes a response to Options.Failed. The middleware knows nothing about the format of that response.

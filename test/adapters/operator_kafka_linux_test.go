@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/franz"
 	"github.com/interlok-ha/interlok-ha/test/lab"

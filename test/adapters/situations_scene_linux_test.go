@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
-	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/lab"

@@ -11,8 +11,8 @@ import (
 
 func TestOnlyCodecsKnowTheStoredFormOfAStage(t *testing.T) {
 	codecs := []string{
-		"internal/ledger/stage.go", "internal/ledger/stage_stored.go", "internal/ledger/journal_bytes.go",
-		"internal/ledger/memory/memory.go", "mirror/record.go",
+		"internal/message/ledger/stage.go", "internal/message/ledger/stage_stored.go", "internal/message/ledger/journal_bytes.go",
+		"internal/message/ledger/memory/memory.go", "mirror/record.go",
 	}
 	inLedger := regexp.MustCompile(`\bState(New|InFlight|Done|Failed|Cancelled)\b|\.flags\b|encodeStage`)
 	elsewhere := regexp.MustCompile(`\bledger\.State`)
@@ -25,7 +25,7 @@ func TestOnlyCodecsKnowTheStoredFormOfAStage(t *testing.T) {
 		}
 
 		forbidden := elsewhere
-		if strings.HasPrefix(path, "internal/ledger/") {
+		if strings.HasPrefix(path, "internal/message/ledger/") {
 			forbidden = inLedger
 		}
 		text, err := fs.ReadFile(root, path)
@@ -41,16 +41,16 @@ func TestOnlyCodecsKnowTheStoredFormOfAStage(t *testing.T) {
 
 func TestOpenHasOneWriter(t *testing.T) {
 	allowed := []string{
-		"internal/ledger/attempt_open.go",
+		"internal/message/ledger/attempt_open.go",
 		// These two decode a stored record.
-		"internal/ledger/journal_bytes.go", "mirror/record.go",
+		"internal/message/ledger/journal_bytes.go", "mirror/record.go",
 		// The field Open of a checkpoint is another one.
-		"internal/ledger/checkpoint.go",
+		"internal/message/ledger/checkpoint.go",
 	}
 	assignment := regexp.MustCompile(`\.Open(, [\w.]+)* = `)
 
 	root := os.DirFS("../..")
-	for _, pattern := range []string{"internal/ledger/*.go", "internal/ledger/*/*.go", "mirror/*.go"} {
+	for _, pattern := range []string{"internal/message/ledger/*.go", "internal/message/ledger/*/*.go", "mirror/*.go"} {
 		paths, _ := fs.Glob(root, pattern) // the patterns are valid
 		for _, path := range paths {
 			if strings.HasSuffix(path, "_test.go") || slices.Contains(allowed, path) {

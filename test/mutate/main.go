@@ -38,11 +38,11 @@ type area struct{ files, suites []string }
 var areas = map[string]area{
 	"deliveries": {
 		files: []string{
-			"internal/ledger/*.go", "internal/archive/*.go", "profiler/internal/consumer/*.go", "profiler/deliver*.go",
+			"internal/message/ledger/*.go", "internal/message/archive/*.go", "profiler/internal/consumer/*.go", "profiler/deliver*.go",
 			"profiler/folder/*.go",
 		},
 		suites: []string{
-			"internal/ledger", "internal/archive", "profiler/internal/consumer", "profiler", "profiler/folder",
+			"internal/message/ledger", "internal/message/archive", "profiler/internal/consumer", "profiler", "profiler/folder",
 			"profiler/httphook", "instance/internal/steps", "instance/internal/messages", "mirror", "ha",
 		},
 	},

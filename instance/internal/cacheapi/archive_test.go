@@ -5,7 +5,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 )
 
 func TestRemoveFreesTheIDOfAnArchivedRun(t *testing.T) {

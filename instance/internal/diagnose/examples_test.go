@@ -14,7 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/announce"
-	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 	"github.com/interlok-ha/interlok-ha/internal/units"
 	examples "github.com/interlok-ha/interlok-ha/test/findings"

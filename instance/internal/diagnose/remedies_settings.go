@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/announce"
-	"github.com/interlok-ha/interlok-ha/internal/archive"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
+	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 )
 
 func commitOnDisk(f *Facts)  { f.Settings.Cache.Commit = config.CommitDisk }

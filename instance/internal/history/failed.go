@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // This file reads the facts that are stored only inside sentences: in the file history, and in a message's record.

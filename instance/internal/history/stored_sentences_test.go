@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 func TestInterruptedRequestCountsOnlyForTheNextTakeover(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 func TestWorkflowFindsADeliveryWhoseIDAnotherWorkflowUsedFirst(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/runs"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"

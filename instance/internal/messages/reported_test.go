@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // send passes a call through its line to a session, as a program under an instance does.

@@ -3,7 +3,7 @@ package messages
 import (
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 func TestReusedIDGetsAdvice(t *testing.T) {

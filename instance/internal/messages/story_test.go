@@ -14,7 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/runs"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/agenda"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // After an outage most messages in flight rest: nobody writes them, and their verdicts change only at a few ages. So

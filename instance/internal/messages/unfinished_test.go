@@ -11,7 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 

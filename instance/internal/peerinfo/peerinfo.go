@@ -8,7 +8,7 @@ import (
 	"iter"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )

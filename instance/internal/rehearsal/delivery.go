@@ -3,8 +3,8 @@ package rehearsal
 import (
 	"fmt"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
-	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
 // Program follows the deliveries of one program. Its zero value is ready for use, and the Summary's mutex guards it.
@@ -79,7 +79,7 @@ func (d *delivery) noteResults() {
 		d.workflow.restarted++
 	}
 	if !d.comparesRuns {
-		d.workflow.warn(report.OldProgram("").Error())
+		d.workflow.warn(stream.OldProgram("").Error())
 	}
 }
 

@@ -1,8 +1,8 @@
 package steps
 
 import (
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
-	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
 // noteRehearsal passes a call to the summary. It warns of a workflow whose hooks only report, and of a program that
@@ -28,6 +28,6 @@ func (s *session) noteRehearsal(c *ledger.Call, d *deliverySpans) {
 	if c.Op == ledger.OpResults {
 		s.knowsRehearsal = true
 	} else if !s.knowsRehearsal {
-		warn(d.workflow, report.OldProgram("").Error())
+		warn(d.workflow, stream.OldProgram("").Error())
 	}
 }

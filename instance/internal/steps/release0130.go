@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // UPGRADE(0.13.0): This file has what only the Go programs of that release report.

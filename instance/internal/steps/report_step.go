@@ -9,7 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // This file translates the steps inside a workflow. The callers of its methods hold Tracker.mu.

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 func TestSecondStartBeginsAnotherAttemptAndKeepsTheDoubt(t *testing.T) {

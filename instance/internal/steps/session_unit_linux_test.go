@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
 func TestUnitDeliversWithItsCredential(t *testing.T) {
@@ -30,7 +30,7 @@ func TestUnitDeliversWithItsCredential(t *testing.T) {
 	if cluster, err := files.ForAdapter().Prepare(t.Context()); cluster != "feeds" {
 		t.Errorf("the cluster is %q with the error %v, want feeds", cluster, err)
 	}
-	if got := report.Socket(); got != "" {
+	if got := stream.Socket(); got != "" {
 		t.Errorf("woven hooks would report to %q, want no socket", got)
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // The file is in its fifth attempt, which began an hour ago.

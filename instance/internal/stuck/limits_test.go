@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 func TestExplanationNamesExactlyTenEffectsInDoubt(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // source has the facts about a message's source that decide which remedies apply.

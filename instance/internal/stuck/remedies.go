@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/finding"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 

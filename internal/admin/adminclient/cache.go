@@ -176,11 +176,11 @@ func Pages(q admin.CacheQuery, ask func(admin.CacheQuery) (admin.CachePage, erro
 // stops or the reader is too slow, it ends with an error.
 func (c *Client) CacheWatch(ctx context.Context, name, position, prefix string) iter.Seq2[admin.CacheChange, error] {
 	path := withQuery(entryPath(name, ""), "watch", 1, "from", position, "prefix", prefix)
-	return stream[admin.CacheChange](ctx, c, path, "changes")
+	return readLines[admin.CacheChange](ctx, c, path, "changes")
 }
 
-// stream yields the JSON objects of a streamed answer.
-func stream[T any](ctx context.Context, c *Client, path, what string) iter.Seq2[T, error] {
+// readLines yields the JSON objects of a streamed answer.
+func readLines[T any](ctx context.Context, c *Client, path, what string) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		err := c.do(ctx, http.MethodGet, path, nil, func(r io.Reader) error {
 			for answer := json.NewDecoder(r); ; {

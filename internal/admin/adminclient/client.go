@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
 // Timeouts of a Client. A call fails if the instance does not respond at all for answerTimeout. readTime is
@@ -38,13 +38,13 @@ const maxAnswer = 16 << 20
 type Client struct {
 	path     string
 	http     *http.Client
-	greeting *report.Greeting
+	greeting *stream.Greeting
 	patience time.Duration // how long the instance may answer nothing at all while it carries out an operation
 }
 
 // New returns a client for the socket at path. It does not connect yet.
 func New(path string) *Client {
-	return &Client{path: path, patience: answerTimeout, greeting: new(report.Greeting), http: &http.Client{
+	return &Client{path: path, patience: answerTimeout, greeting: new(stream.Greeting), http: &http.Client{
 		Transport: &http.Transport{
 			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 				return new(net.Dialer).DialContext(ctx, "unix", path)
@@ -129,7 +129,7 @@ func (c *Client) Wait(ctx context.Context) (env map[string]string, err error) {
 // Events streams the events of the instance. The first event contains the current state. When ctx ends, the
 // sequence ends without an error. When the instance stops or the reader is too slow, it ends with an error.
 func (c *Client) Events(ctx context.Context) iter.Seq2[admin.Event, error] {
-	return stream[admin.Event](ctx, c, "/v1/events", "events")
+	return readLines[admin.Event](ctx, c, "/v1/events", "events")
 }
 
 // call sends one request and decodes its answer.

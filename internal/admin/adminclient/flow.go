@@ -13,7 +13,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
 // FlowClient calls the workflow engine of an instance over the instance's Unix socket. Package flow uses it. Unlike a
@@ -21,7 +21,7 @@ import (
 type FlowClient struct {
 	path     string
 	http     http.Client
-	greeting report.Greeting
+	greeting stream.Greeting
 }
 
 // NewFlowClient returns a client for the socket at path. It does not connect yet.

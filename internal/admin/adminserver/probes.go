@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 	"github.com/interlok-ha/interlok-ha/internal/promtext"
-	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
 //go:embed openapi.json
@@ -17,7 +17,7 @@ var openAPIDocument []byte
 // openAPI sends the OpenAPI document of this API. A program that announces a level is greeting the instance, and reads
 // only the header, so it gets an empty object.
 func (a *api) openAPI(w http.ResponseWriter, r *http.Request) (any, error) {
-	if r.Header.Get(report.LevelHeader) != "" {
+	if r.Header.Get(stream.LevelHeader) != "" {
 		return struct{}{}, nil
 	}
 

@@ -8,8 +8,8 @@ import (
 	"strconv"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
-	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
 // In the stream of steps, a line with the flag d is a call of a delivery: a request about a message that the program
@@ -35,7 +35,7 @@ func tagOf(line []byte) uint64 {
 // cutCall returns the fields of a line that is a request about a delivery, or false if the line reports a step.
 func cutCall(line []byte) (fields []byte, ok bool) {
 	_, rest, _ := bytes.Cut(line, []byte{'\t'})
-	return bytes.CutPrefix(rest, []byte(report.CallFlag+"\t"))
+	return bytes.CutPrefix(rest, []byte(stream.CallFlag+"\t"))
 }
 
 // handleCall applies a request about a delivery. It answers at once, unless the answer has to wait for a commit.

@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
 // UPGRADE(0.13.0): This file serves the Go programs of that release, which send reports on the stream.
@@ -179,7 +179,7 @@ func parseLine(line []byte) (st reportLine, err error) {
 }
 
 func unquote(field []byte) (string, error) {
-	text, ok := report.Unquote(field)
+	text, ok := stream.Unquote(field)
 	if !ok {
 		return "", admin.Usage(fmt.Sprintf("the field %.64q is no JSON string", string(field)), "")
 	}

@@ -17,11 +17,11 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
-	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
-// On the Unix socket, the answers to POST /v1/steps offer an upgrade to report.Protocol. A program that accepts the
+// On the Unix socket, the answers to POST /v1/steps offer an upgrade to stream.Protocol. A program that accepts the
 // upgrade sends the lines of all its messages over one connection, without waiting for earlier answers. The lines are
 // applied in order, and an answer that waits for a commit delays no other. PROTOCOL.md §12 has the format.
 const (
@@ -52,9 +52,9 @@ func (a *api) withStream(h handler) handler {
 			return h(w, r)
 		}
 
-		if r.Header.Get("Upgrade") != report.Protocol {
+		if r.Header.Get("Upgrade") != stream.Protocol {
 			if open.Load() < maxStepStreams {
-				w.Header().Set("Upgrade", report.Protocol)
+				w.Header().Set("Upgrade", stream.Protocol)
 			}
 			return h(w, r)
 		}
@@ -123,7 +123,7 @@ func newStepStream(a *api, conn net.Conn) *stepStream {
 	s.next = make(chan streamItem, 64) // the reader need not wait until a new worker runs
 	s.room.L = &s.mu
 	s.answers.text = []byte("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " +
-		report.Protocol + "\r\n" + report.Announcement + featuresHeader + ": " + features + "\r\n\r\n")
+		stream.Protocol + "\r\n" + stream.Announcement + featuresHeader + ": " + features + "\r\n\r\n")
 	return s
 }
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
-	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
 // gatedSteps holds a step with the name "slow" until commit is closed, and is busy once for each with the name "busy".
@@ -132,7 +132,7 @@ type rawStream struct {
 func requestUpgrade(t *testing.T, path string) (_ rawStream, status int) {
 	conn := dial(t, path)
 	s := rawStream{conn, t, bufio.NewReader(conn)}
-	_, _ = io.WriteString(s, "POST /v1/steps HTTP/1.1\r\nHost: instance\r\nUpgrade: "+report.Protocol+"\r\n\r\n")
+	_, _ = io.WriteString(s, "POST /v1/steps HTTP/1.1\r\nHost: instance\r\nUpgrade: "+stream.Protocol+"\r\n\r\n")
 	resp, err := http.ReadResponse(s.in, nil)
 	if err != nil {
 		t.Fatal(err)

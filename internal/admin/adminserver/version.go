@@ -6,19 +6,19 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
 // admitProgram announces the release of the instance in the response. It returns an error if the request comes from a
 // program that is too old. A client that announces no level, such as curl, is admitted.
 func admitProgram(w http.ResponseWriter, r *http.Request) error {
 	admin.AnnounceRelease(w.Header())
-	if !report.IsTooOld(r.Header.Get(report.LevelHeader)) && !isWorkerBefore040(r) {
+	if !stream.IsTooOld(r.Header.Get(stream.LevelHeader)) && !isWorkerBefore040(r) {
 		return nil
 	}
 
 	// Some programs print only the detail, so that has the remedy too.
-	return &admin.Error{Kind: admin.KindRefused, Detail: report.OldProgram(r.Header.Get(report.VersionHeader)).Error()}
+	return &admin.Error{Kind: admin.KindRefused, Detail: stream.OldProgram(r.Header.Get(stream.VersionHeader)).Error()}
 }
 
 // isWorkerBefore040 reports whether package flow or the Python package of release 0.2.0 or 0.3.0 requests tasks. All

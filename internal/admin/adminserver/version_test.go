@@ -16,8 +16,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 	"github.com/interlok-ha/interlok-ha/internal/release"
-	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
 // The OpenAPI documents of two releases, reduced to what the greeting reads.
@@ -43,14 +43,14 @@ func (o *otherRelease) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	o.paths = append(o.paths, r.URL.Path)
 
 	if o.level != "" {
-		w.Header().Set(report.LevelHeader, o.level)
-		w.Header().Set(report.VersionHeader, o.version)
+		w.Header().Set(stream.LevelHeader, o.level)
+		w.Header().Set(stream.VersionHeader, o.version)
 	}
 
 	switch {
-	case r.Header.Get(report.LevelHeader) != strconv.Itoa(release.Level):
+	case r.Header.Get(stream.LevelHeader) != strconv.Itoa(release.Level):
 		writeProblem(w, errors.New("the request announces no level"))
-	case r.URL.Path == report.GreetingPath:
+	case r.URL.Path == stream.GreetingPath:
 		fmt.Fprint(w, o.document)
 	case r.URL.Path == "/v1/status":
 		fmt.Fprintf(w, `{"instance": {"version": %q}}`, o.version)
@@ -111,7 +111,7 @@ func TestClientsGreetAnAcceptedInstanceOnce(t *testing.T) {
 			if err := errors.Join(call(), call()); err != nil {
 				t.Errorf("level %q, %s: %v", instance.level, path, err)
 			}
-			want = append(want, report.GreetingPath, path, path)
+			want = append(want, stream.GreetingPath, path, path)
 		}
 
 		if got := instance.requested(); !slices.Equal(got, want) {
@@ -176,19 +176,19 @@ func TestInstanceRefusesOnlyProgramsThatAreSurelyTooOld(t *testing.T) {
 		if isRefused != (version != "") || (err != nil) != isRefused {
 			t.Errorf("%q: the error is %v, want a refusal of the version %q", request, err, version)
 		}
-		if got := w.Header().Get(report.LevelHeader); got != strconv.Itoa(release.Level) {
+		if got := w.Header().Get(stream.LevelHeader); got != strconv.Itoa(release.Level) {
 			t.Errorf("%q: the response has the level %q, want %d", request, got, release.Level)
 		}
 	}
 }
 
 func TestGreetingIsAnsweredWithoutTheDocument(t *testing.T) {
-	r := httptest.NewRequest(http.MethodGet, report.GreetingPath, nil)
+	r := httptest.NewRequest(http.MethodGet, stream.GreetingPath, nil)
 	admin.AnnounceRelease(r.Header)
 	w := httptest.NewRecorder()
 	newAPI(Config{Node: newFakeNode()}, nil).ServeHTTP(w, r)
 
-	if level := w.Header().Get(report.LevelHeader); level == "" || w.Body.String() != "{}\n" {
+	if level := w.Header().Get(stream.LevelHeader); level == "" || w.Body.String() != "{}\n" {
 		t.Errorf("the answer has the level %q and the body %.40q, want a level and an empty object", level, w.Body)
 	}
 }

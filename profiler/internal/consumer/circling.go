@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // ReportCircling reports a message that has failed for good, and has come back from a poison topic after the time lap.

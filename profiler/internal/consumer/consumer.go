@@ -13,8 +13,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
-	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -117,7 +117,7 @@ func IsFinal(err error) bool {
 // IsHandover reports whether a planned stop has refused or interrupted a try. An instance in another process reports
 // that as an error of the kind "unavailable", both before and after it has signalled the command to stop.
 func IsHandover(err error) bool {
-	answer, isRemote := errors.AsType[*report.Error](err)
+	answer, isRemote := errors.AsType[*stream.Error](err)
 	isStopping := errors.Is(err, ledger.ErrStopping) || (isRemote && answer.Kind == "unavailable")
 	return isStopping && errors.Is(err, delivery.ErrUnrecorded)
 }

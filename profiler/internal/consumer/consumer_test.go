@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
-	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
-	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -90,8 +90,8 @@ func TestReportShowsNoCredentials(t *testing.T) {
 func TestHandoverIsRecognisedByItsKind(t *testing.T) {
 	for why, want := range map[error]bool{
 		ledger.ErrBeforeSignal:                 true,
-		&report.Error{Kind: "unavailable"}:     true,
-		&report.Error{Kind: "full"}:            false,
+		&stream.Error{Kind: "unavailable"}:     true,
+		&stream.Error{Kind: "full"}:            false,
 		errors.New(ledger.ErrStopping.Error()): false,
 	} {
 		if got := IsHandover(errors.Join(why, delivery.ErrUnrecorded)); got != want {

@@ -3,7 +3,7 @@ package consumer
 import (
 	"context"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // ReportExhausted reports a message whose last delivery could not begin, so that the status names it. It ignores

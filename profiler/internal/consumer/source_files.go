@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // ListReported returns the ids of the workflow's messages that are in flight, or that the status reports. Unlike the

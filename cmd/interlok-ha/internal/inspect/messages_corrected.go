@@ -7,7 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 // listEffectsOfOpenParts prints the completed effects that a corrected retry lets run again. A message lists only the

@@ -1,0 +1,248 @@
+// Package memory is a store for the ledger that exists only in memory, for package profilertest and the model test.
+package memory
+
+import (
+	"cmp"
+	"errors"
+	"iter"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+)
+
+// ErrFull is the error for a further record in flight beyond Cluster.MaxInFlight.
+var ErrFull = errors.New("too many messages are in flight")
+
+// Cluster keeps the records for a succession of masters. The zero value is ready. It evicts nothing.
+type Cluster struct {
+	MaxInFlight int           // 0: no limit
+	Limits      ledger.Limits // the zero value stands for the defaults of an instance
+	// BeforeCommit may be set to delay a commit, or to make it fail. It is called without a lock.
+	BeforeCommit func() error
+
+	mu       sync.Mutex // guards the fields below, and is the lock of each Store
+	master   *Store
+	records  map[string]stored
+	inFlight int
+	undo     []change // what is not committed, the oldest first
+}
+
+// stored is a record whose journal is encoded, as in the cache.
+type stored struct {
+	ledger.Record
+	journal []byte
+	at      time.Time
+}
+
+// isInFlight reports whether the record counts as in flight, which that of a parcel never does.
+func (s stored) isInFlight() bool {
+	return s.State == ledger.StateInFlight && (s.Report == nil || s.Report.PartOf == "")
+}
+
+// change has the state of a key before a write. Its record has the state StateNew if the key did not exist.
+type change struct {
+	key    string
+	before stored
+}
+
+// Promote deposes the master, and returns the store of the next one. If lose is true, the writes that were not
+// committed are lost.
+func (c *Cluster) Promote(lose bool) *Store {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.records == nil {
+		c.records = map[string]stored{}
+	}
+
+	if lose {
+		for _, u := range slices.Backward(c.undo) {
+			c.set(u.key, u.before)
+		}
+	}
+
+	if c.master != nil {
+		c.master.deposed.Store(true)
+	}
+	c.undo = nil
+	c.master = &Store{cluster: c}
+	return c.master
+}
+
+// Records returns all records.
+func (c *Cluster) Records() (all []ledger.Record) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, key := range slices.Sorted(maps.Keys(c.records)) {
+		all = append(all, c.load(key))
+	}
+	return all
+}
+
+// set stores a record, or removes it if it has StateNew, and updates the count of those in flight.
+func (c *Cluster) set(key string, s stored) {
+	if c.records[key].isInFlight() {
+		c.inFlight--
+	}
+	if s.isInFlight() {
+		c.inFlight++
+	}
+	c.records[key] = s
+	if s.State == ledger.StateNew {
+		delete(c.records, key)
+	}
+}
+
+func (c *Cluster) load(key string) ledger.Record {
+	s, ok := c.records[key]
+	if !ok {
+		return ledger.Record{Key: key}
+	}
+	r := s.Record
+	j, err := ledger.ParseJournal(s.journal)
+	r.Journal = j
+	r.Delivered = err == nil
+	if r.Report != nil {
+		r.Report = new(*r.Report)
+	}
+	if s.AsReport {
+		r.AsReport = false
+		r.Journal = s.Journal
+		r.Earlier = r.Report.Producers()
+	}
+	r.Age = time.Since(s.at)
+	return r
+}
+
+// Store implements [ledger.Store] for one master.
+type Store struct {
+	cluster *Cluster
+	deposed atomic.Bool
+}
+
+// Lock implements [ledger.Store].
+func (s *Store) Lock() { s.cluster.mu.Lock() }
+
+// Unlock implements [ledger.Store].
+func (s *Store) Unlock() { s.cluster.mu.Unlock() }
+
+// Load implements [ledger.Store].
+func (s *Store) Load(key string) ledger.Record { return s.cluster.load(key) }
+
+// Peek implements [ledger.Store].
+func (s *Store) Peek(key string) ledger.Record { return s.cluster.load(key) }
+
+// Save implements [ledger.Store].
+func (s *Store) Save(r *ledger.Record) error {
+	record := *r
+	record.Journal = ledger.Journal{}
+	record.Steps = nil
+	record.Repeated = r.AllRepeated()
+	if r.Report != nil {
+		record.Report = new(*r.Report)
+		record.Report.Steps = slices.Clone(r.Report.Steps)
+	}
+
+	if r.AsReport {
+		record.Source = r.Source
+		record.Tries = r.Tries
+		return s.write(r.Key, stored{record, nil, time.Now()})
+	}
+	return s.write(r.Key, stored{record, r.Journal.Append(nil), time.Now()})
+}
+
+// SaveEnd implements [ledger.Store].
+func (s *Store) SaveEnd(r *ledger.Record) error {
+	ended := s.cluster.records[r.Key]
+	ended.State = r.State
+	ended.Error = r.Error
+	ended.at = time.Now()
+	return s.write(r.Key, ended)
+}
+
+// Remove implements [ledger.Store].
+func (s *Store) Remove(key string) { _ = s.write(key, stored{}) } // a deposed master removes nothing
+
+// write replaces a record, and notes the former one for the case that the write is lost before its commit.
+func (s *Store) write(key string, next stored) error {
+	c := s.cluster
+	before := c.records[key]
+	entersFlight := next.isInFlight() && !before.isInFlight()
+	switch {
+	case c.master != s:
+		return ledger.ErrNotMaster
+	case entersFlight && c.MaxInFlight > 0 && c.inFlight >= c.MaxInFlight:
+		return ErrFull
+	}
+
+	c.undo = append(c.undo, change{key, before})
+	c.set(key, next)
+	return nil
+}
+
+// Commit implements [ledger.Store].
+func (s *Store) Commit() error {
+	if before := s.cluster.BeforeCommit; before != nil {
+		if err := before(); err != nil {
+			return err
+		}
+	}
+
+	s.Lock()
+	defer s.Unlock()
+	if s.cluster.master != s {
+		return ledger.ErrNotMaster
+	}
+	s.cluster.undo = nil
+	return nil
+}
+
+// TryCommit implements [ledger.Store].
+func (s *Store) TryCommit() { _ = s.Commit() } // The caller goes on in any case.
+
+// Lease implements [ledger.Store].
+func (s *Store) Lease() time.Duration {
+	if s.deposed.Load() {
+		return 0
+	}
+	return time.Hour
+}
+
+// InFlight implements [ledger.Store].
+func (s *Store) InFlight(workflow string) iter.Seq[ledger.Record] {
+	s.Lock()
+	defer s.Unlock()
+
+	var all []ledger.Record
+	for key, r := range s.cluster.records {
+		if r.isInFlight() && r.Workflow == workflow {
+			all = append(all, s.cluster.load(key))
+		}
+	}
+	slices.SortFunc(all, func(a, b ledger.Record) int { return cmp.Compare(a.Key, b.Key) })
+	return slices.Values(all)
+}
+
+// Finished implements [ledger.Store].
+func (s *Store) Finished(_ int, _ string, visit func(*ledger.Record)) (next string) {
+	for _, r := range s.cluster.Records() {
+		if r.State != ledger.StateInFlight {
+			visit(&r)
+		}
+	}
+	return ""
+}
+
+// Limits implements [ledger.Store].
+func (s *Store) Limits() ledger.Limits {
+	if s.cluster.Limits == (ledger.Limits{}) {
+		return ledger.Limits{Finished: 100_000, Bodies: 1 << 30}
+	}
+	return s.cluster.Limits
+}
+
+// Warning implements [ledger.Store].
+func (*Store) Warning() string { return "" }

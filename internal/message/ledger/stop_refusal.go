@@ -1,0 +1,115 @@
+package ledger
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
+)
+
+// A command receives the signal of a planned stop only after its effects have ended. Until then it keeps reading
+// messages from its source, and the ledger refuses them. This file makes sure that those messages are not lost.
+
+// BeforeSignal represents ErrBeforeSignal in the stream of steps, as the field State of a stream.Error.
+const BeforeSignal = "before-signal"
+
+// ErrBeforeSignal refuses a delivery during a planned stop, while the supervised command has not yet received the
+// signal to stop. It wraps ErrStopping, and has the same text.
+var ErrBeforeSignal = fmt.Errorf("%w", ErrStopping)
+
+// IsBeforeSignal reports whether the error of a call is ErrBeforeSignal, also if it has come through the stream.
+func IsBeforeSignal(err error) bool {
+	if problem, ok := errors.AsType[*stream.Error](err); ok {
+		return problem.State == BeforeSignal
+	}
+	return errors.Is(err, ErrBeforeSignal)
+}
+
+// maxSignalWait limits the wait of OpSignal, because a program treats a silent instance as dead.
+const maxSignalWait = time.Second
+
+// SignalIn records that the command will have received the signal of a planned stop after d.
+func (l *Ledger) SignalIn(d time.Duration) {
+	l.store.Lock()
+	defer l.store.Unlock()
+	l.commandSignalledBy = time.Now().Add(d)
+}
+
+// awaitSignal returns nil once the command has had its signal, or ErrBeforeSignal after maxSignalWait.
+func (l *Ledger) awaitSignal() error {
+	for began := time.Now(); time.Since(began) < maxSignalWait; time.Sleep(stopPoll) {
+		l.store.Lock()
+		pending := l.stopping && time.Now().Before(l.commandSignalledBy)
+		l.store.Unlock()
+		if !pending || l.leaseLeft(l.term.Load()) == 0 {
+			return nil
+		}
+	}
+	return ErrBeforeSignal
+}
+
+// refuseForStop refuses an OpBegin during a planned stop, and if necessary stores the message so that Resume can run it
+// later. The refusal waits for the commit of that record if the program has not yet received the signal to stop, or if
+// the grace period that the call has requested lasts. Otherwise the program has to exit within its timeout, so the
+// refusal is immediate, and the handover commits all such records together.
+func (s *Session) refuseForStop(rec Record, c *Call, term uint64) (Answer, error) {
+	l := s.ledger
+	why := ErrStopping
+	waits := s.isInGrace(c.Grace)
+	if time.Now().Before(l.commandSignalledBy) {
+		why = ErrBeforeSignal
+		waits = true
+	}
+
+	if l.keepForResume(rec, c) && waits {
+		return Answer{State: AnswerFailed, term: term, refusal: why}, nil
+	}
+	return Answer{}, why
+}
+
+// keepForResume saves a message that a planned stop has refused, if the program runs Resume for its workflow, and
+// reports whether it did. The message is put in flight, so that the next master resumes it. If the room for messages in
+// flight is full, it is saved as failed, and waits for its source or an operator.
+func (l *Ledger) keepForResume(rec Record, c *Call) (saved bool) {
+	if c.Mode != "" || l.resumers[c.Workflow] == 0 || rec.Stage().IsInFlight() {
+		return false
+	}
+
+	r := reserve(rec, c, 0)
+	r.markAttempt(attemptWithdrawn)
+	r.Resumed = true
+	r.Error = ErrStopping.Error()
+
+	active := r.Record
+	active.moveTo(StageActive, onRefusal)
+	active.dropLooseEnd()
+	if l.store.Save(&active) == nil {
+		l.loose.remove(&rec)
+		return true
+	}
+
+	if rec.Loose.Refused { // An earlier refusal has left the same record.
+		return false
+	}
+
+	r.moveTo(StageFailed, onRefusal)
+	r.Loose = Loose{Refused: true}
+	return l.save(r) == nil
+}
+
+// Refuse records that a planned stop has refused a message of an embedded program. The stop cancels that program's
+// context, so the program never sends the OpBegin. Refuse carries out the call in its place, so that the message is
+// stored for Resume like any other refused one.
+func (l *Ledger) Refuse(begin Call) {
+	l.store.Lock()
+	needed := l.stopping && l.resumers[begin.Workflow] > 0
+	l.store.Unlock()
+	if needed {
+		s := l.NewSession()
+		defer s.Close()
+		if a, _ := s.begin(&begin); a.refusal != nil {
+			_ = l.store.Commit() // the program gets the error of its context in any case
+		}
+	}
+}

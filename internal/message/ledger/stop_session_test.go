@@ -1,0 +1,80 @@
+package ledger_test
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+)
+
+func wantCall(t *testing.T, s *ledger.Session, c ledger.Call, want error) {
+	t.Helper()
+	if _, err := s.Call(c); !errors.Is(err, want) {
+		t.Errorf("%s of %q%q = %v, want %v", c.Op, c.Message, c.Effect, err, want)
+	}
+}
+
+func beginOrder(delivery uint64, id string, grace time.Duration) ledger.Call {
+	return ledger.Call{Op: ledger.OpBegin, Delivery: delivery, Workflow: "orders", Message: id, Grace: grace}
+}
+
+func beginEffect(name string) ledger.Call {
+	return ledger.Call{Op: ledger.OpEffect, Delivery: 1, Effect: name}
+}
+
+func TestDrainOfASessionLeavesTheOthersWorking(t *testing.T) {
+	l := ledger.New(new(memory.Cluster).Promote(false))
+	job, service := l.NewSession(), l.NewSession()
+	wantCall(t, job, beginOrder(1, "invoice-1", 0), nil)
+	wantCall(t, service, beginOrder(1, "order-1", 0), nil)
+
+	job.Drain(time.Now(), time.Hour)
+	for session, want := range map[*ledger.Session]error{job: ledger.ErrStopping, service: nil} {
+		wantCall(t, session, beginEffect("charge"), want)
+		wantCall(t, session, ledger.Call{Op: ledger.OpDue, Workflow: "orders"}, want)
+		wantCall(t, session, ledger.Call{Op: ledger.OpWork, Delivery: 3}, want)
+
+		a, _ := session.Call(ledger.Call{Op: ledger.OpLease})
+		if knowsStop := a.StopMs > 0; knowsStop != (session == job) {
+			t.Errorf("StopMs = %d, want a time only for the job", a.StopMs)
+		}
+	}
+	wantCall(t, job, beginOrder(2, "invoice-2", 0), ledger.ErrStopping)
+	wantCall(t, service, beginOrder(2, "order-2", 0), nil)
+}
+
+func TestDrainOfASessionEndsWithItsTerm(t *testing.T) {
+	l := ledger.New(new(memory.Cluster).Promote(false))
+	s := l.NewSession()
+	s.Drain(time.Now(), time.Hour)
+	wantCall(t, s, beginOrder(1, "order-1", 0), ledger.ErrStopping)
+
+	l.Open()
+	wantCall(t, s, beginOrder(1, "order-1", 0), nil)
+}
+
+func TestEachGracePeriodBeginsWithItsOwnStop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := ledger.New(new(memory.Cluster).Promote(false))
+		l.SetGrace(5 * time.Second)
+		job, service := l.NewSession(), l.NewSession()
+		wantCall(t, job, beginOrder(1, "invoice-1", time.Hour), nil)
+		wantCall(t, service, beginOrder(1, "order-1", time.Hour), nil)
+
+		job.Drain(time.Now(), 9*time.Second)
+		time.Sleep(5*time.Second - time.Nanosecond)
+		wantCall(t, job, beginEffect("print"), nil)
+		time.Sleep(time.Nanosecond)
+		wantCall(t, job, beginEffect("mail"), ledger.ErrStopping)
+
+		l.Drain(9 * time.Second)
+		time.Sleep(5*time.Second - time.Nanosecond)
+		wantCall(t, job, beginEffect("mail"), ledger.ErrStopping)
+		wantCall(t, service, beginEffect("charge"), nil)
+		time.Sleep(time.Nanosecond)
+		wantCall(t, service, beginEffect("ship"), ledger.ErrStopping)
+	})
+}

@@ -1,0 +1,14 @@
+//go:build !unix
+
+package stream
+
+import (
+	"errors"
+	"os"
+)
+
+const canDial = false
+
+func dial(string) (*os.File, error) { return nil, errors.ErrUnsupported }
+
+func tryWrite(*os.File, []byte) int { return 0 }
