@@ -124,14 +124,14 @@ func (r *record) keepLease() (stop func()) {
 		return func() {}
 	}
 
-	stream, err := stream.OpenCalls(r.profiler.failover.instance.socket)
+	calls, err := stream.OpenCalls(r.profiler.failover.instance.socket)
 	if err != nil { // The instance is gone, so the lease has to expire.
 		return func() {}
 	}
 
 	tenant := &fencedTenant{remote}
-	stream.JoinLease(tenant, 0, remote.Until())
-	return func() { stream.LeaveLease(tenant) }
+	calls.JoinLease(tenant, 0, remote.Until())
+	return func() { calls.LeaveLease(tenant) }
 }
 
 // fencedTenant passes the renewals of the lease to a Remote, for as long as a fenced step runs.
