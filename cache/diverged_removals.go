@@ -68,7 +68,6 @@ func removalOf(id divergedID, n uint64, writtenAt int64) *divergedEntry {
 		writtenAt:      writtenAt,
 		isRemoval:      true,
 		dropped:        true,
-		awaitsSettling: true,
 	}
 }
 

@@ -228,7 +228,7 @@ func (c *Cache) reportLostEntries(snapshot *replica, missing []*divergedEntry, l
 	if fork := c.stream.lastCommonRecord; fork > 0 {
 		promisesWrites := c.synchronous || c.reliedFile.isSet.Load() // an asynchronous put promises nothing
 		terms := c.committedTermsAfter(fork)
-		detail = lastEntriesLost
+		detail = "the cluster went on without the last entries of this instance"
 		isLost = func(o *divergedEntry) bool {
 			mayBeCommitted := o.originalRecord > fork && terms[o.term]
 			wasPromised := promisesWrites && mayBeCommitted
@@ -240,17 +240,13 @@ func (c *Cache) reportLostEntries(snapshot *replica, missing []*divergedEntry, l
 	isComplete := len(missing) < maxDiverged
 	for _, o := range missing {
 		isPlainWrite := !o.inFlight && !o.workCompleted
-		switch {
-		case isComplete && isPlainWrite && c.isSettledByMaster(snapshot.tableNamed(o.table), o):
-			o.awaitsSettling = true
-		case isLost(o):
+		isLeftToMaster := isComplete && isPlainWrite && c.isSettledByMaster(snapshot.tableNamed(o.table), o)
+		if !isLeftToMaster && isLost(o) {
 			lost.add(o.table, o.key)
 		}
 	}
 	c.reportLostKeys(&lost, c.stream.sender, detail)
 }
-
-const lastEntriesLost = "the cluster went on without the last entries of this instance"
 
 // committedTermsAfter returns the terms of this copy in which a record after n may have been committed. Without a
 // quorum that is true of every term, and so it is if the commit point is known to have passed n. Otherwise it is true

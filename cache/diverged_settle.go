@@ -163,13 +163,6 @@ func (c *divergedAdopter) reportSettled() {
 	c.reportLostKeys(&c.conflicts, InstanceID{}, "the cluster went on without the last changes of a former master")
 }
 
-// reportUnsettled reports this slave's changes that its master has only listed as diverged entries.
-//
-// UPGRADE(0.13.0): A master of that release neither applies nor reports them.
-func (c *slave) reportUnsettled() {
-	c.reportLostKeys(&c.local.unsettled, c.stream.sender, lastEntriesLost)
-}
-
 // reportLostKeys emits EventMaybeLost with the keys and the detail, unless the list is empty. It empties the list.
 func (c *core) reportLostKeys(keys *keyList, peer InstanceID, detail string) {
 	if keys.count > 0 {

@@ -4,8 +4,6 @@ import (
 	"maps"
 	"strings"
 	"testing"
-
-	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
 )
 
 // splitMasters returns two masters whose logs have diverged after the entry shared=0. The first one will be deposed.
@@ -165,21 +163,5 @@ func TestDivergedEntryThatDoesNotFitIsReported(t *testing.T) {
 	_, isApplied := master.named().Get("k")
 	if report := master.lossReports(); isApplied || !strings.Contains(report, `"k"`) {
 		t.Errorf("applied = %v with the report %q, want false and the key", isApplied, report)
-	}
-}
-
-// UPGRADE(0.13.0): A master of that release logs a diverged entry without FlagSettled.
-func TestSlaveReportsWhatItsMasterHasNotSettled(t *testing.T) {
-	for flags, want := range map[uint8]int{0: 1, oplog.FlagSettled: 0} {
-		s := openMaster(t)
-		o := storeDiverged("k", "v", asFinished)
-		o.awaitsSettling = true
-		s.pendingDiverged[o.divergedID] = o
-
-		rec := o.record(0)
-		rec.Flags = flags
-		s.must(s.local.applyRecords(rec.Append(nil), 1))
-		s.reportUnsettled()
-		s.wantEvents(EventMaybeLost, want)
 	}
 }

@@ -61,10 +61,6 @@ type divergedEntry struct {
 
 	// appliedAsRecord is the record by which this instance, as master, has made the change a current one, or 0.
 	appliedAsRecord uint64
-	// awaitsSettling says that this slave has not reported the entry as lost, because its master is to settle it.
-	//
-	// UPGRADE(0.13.0): A master of that release settles nothing.
-	awaitsSettling bool
 }
 
 // record encodes a diverged entry as a record for the log or a snapshot. A dropped one gets the operation
@@ -143,9 +139,6 @@ func (r *replica) addDiverged(t *table, rec *oplog.Record, n uint64) error {
 	}
 	if own := r.pendingDiverged[o.divergedID]; own != nil && own.originalRecord <= o.originalRecord {
 		delete(r.pendingDiverged, o.divergedID)
-		if own.awaitsSettling && rec.Flags&oplog.FlagSettled == 0 && t.differsFrom(own) {
-			r.unsettled.add(own.table, own.key)
-		}
 	}
 
 	old := r.diverged[o.divergedID]

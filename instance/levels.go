@@ -3,36 +3,19 @@ package instance
 import (
 	"context"
 	"net/netip"
-	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/internal/release"
 )
 
 // UPGRADE(0.13.0): The heartbeats of 0.13.0 have no level, so this file asks a peer without one which release it runs.
 // See PROTOCOL.md §4.4.
 
-// gossipTimeout limits the wait for the gossip of a peer that has sent no report.
-const gossipTimeout = time.Second
-
 // askLevels returns the levels of the peer whose cache has the address. They are zero if that peer stays silent.
 func (n *Node) askLevels(peer heartbeat.InstanceID, at netip.AddrPort) release.Levels {
 	// The id shows whether another process has taken the address since the heartbeat.
 	if a := askPeerAt(context.Background(), n.cache, at); a.ID == peer.String() {
 		return a.Levels()
-	}
-
-	// The releases before 0.1.0 answer no request, and only their gossip shows how old they are.
-	ctx, cancel := context.WithTimeout(context.Background(), gossipTimeout)
-	defer cancel()
-	n.cache.Learn(at)
-	isUnsupported := func() bool { return n.cache.IsUnsupported(cache.InstanceID(peer)) }
-	async.Poll(ctx, gossipTimeout/20, isUnsupported)
-
-	if isUnsupported() {
-		return release.Levels{Level: 1}
 	}
 	return release.Levels{}
 }

@@ -115,21 +115,3 @@ func TestDelegate(t *testing.T) {
 		t.Errorf("%d members", got)
 	}
 }
-
-// 0.2.0 sends no flag, 0.11.0 sends 2, and 0.12.0 and all later releases send 2 and 4.
-func TestMemberWithoutTheFlagForOrderKeysIsUnsupported(t *testing.T) {
-	for flags, want := range map[uint8]bool{0: true, 2: true, 6: false} {
-		g := newIdle(t, func() *secure.Keys { return derived("") })
-		d := &delegate{g}
-		g.running = d
-		if g.IsUnsupported(ID{9}) {
-			t.Error("an instance that gossip has not reached is unsupported")
-		}
-
-		meta := appendMeta(nil, metaHead{Tag: testTag, Flags: flags, Port: 7000}, "x")
-		d.NotifyJoin(&memberlist.Node{Name: nodeName(ID{9}), Addr: []byte{10, 0, 0, 9}, Port: 7000, Meta: meta})
-		if got := g.IsUnsupported(ID{9}); got != want {
-			t.Errorf("flags %d: unsupported = %v, want %v", flags, got, want)
-		}
-	}
-}
