@@ -186,7 +186,7 @@ func TestSenderWithoutAListIsAStrangerOnlyIfItHasAPast(t *testing.T) {
 			r.incoming.State = heartbeat.StateMaster
 			r.incoming.Log = heartbeat.LogPos{}
 		}},
-		{"its release has no lists", "", func(r *rig) { r.incoming.Traits = announce.TraitTold }},
+		{"its release has no lists", "", func(r *rig) { r.incoming.Traits = announce.TraitSections }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t) // The last term had the epoch 5.

@@ -10,6 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/internal/release"
 )
 
 // The holders are the instances whose acknowledgements count for a commit. A second process with the identity of the
@@ -496,7 +497,7 @@ func TestNewMasterCopiesFromNoPeerThatRefuses(t *testing.T) {
 		t.Run(fmt.Sprint("refuses=", refuses), func(t *testing.T) {
 			w := newWorld(t)
 			n, peer := w.node(me), w.slave(high)
-			peer.p.Cache = peer.addr
+			peer.announce(release.Own()).p.Cache = peer.addr
 			w.run(5 * delay / 2)
 			peer.live = false
 			peer.send(heartbeat.KindHeartbeat)
@@ -563,7 +564,7 @@ func copyFor(n *node, d time.Duration) {
 
 func TestWinnerThatCopiesGivesWayOnlyToAPeerThatCanWork(t *testing.T) {
 	lacksAddress := func(p *fake) {
-		p.p.Traits = announce.TraitTold | announce.TraitReasons
+		p.p.Traits = announce.TraitReasons
 		p.p.Reasons = announce.ReasonAddress
 	}
 

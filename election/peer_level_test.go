@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/release"
@@ -16,8 +15,6 @@ var (
 	tooOld = release.Levels{Level: release.OldestLevel - 1}
 	tooNew = release.Levels{Level: release.Level + 2, Oldest: release.Level + 1}
 )
-
-func asksLevels(c *election.Config, _ *election.State) { c.AsksLevels = true }
 
 // announce lets a fake send these levels.
 func (f *fake) announce(levels release.Levels) *fake {
@@ -48,9 +45,9 @@ func TestStartingInstanceRefusesAnAnnouncedLevel(t *testing.T) {
 	}
 }
 
-func TestStartBesideAnnouncedLevelsDoesNotWait(t *testing.T) {
+func TestStartingInstanceFollowsAMasterOfItsRelease(t *testing.T) {
 	w := newWorld(t)
-	n := w.node(me, asksLevels)
+	n := w.node(me)
 	w.fake(high).masterOfEpoch(7).announce(release.Own()).send(heartbeat.KindHeartbeat)
 	n.wantState(slave)
 
@@ -59,34 +56,18 @@ func TestStartBesideAnnouncedLevelsDoesNotWait(t *testing.T) {
 	}
 }
 
-func TestStartingInstanceWaitsForTheAnswerAboutAPeerWithoutALevel(t *testing.T) {
-	for name, answer := range map[string]release.Levels{"too old": tooOld, "0.13.0": {Level: 13}, "silence": {}} {
-		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			n := w.node(me, asksLevels)
-			peer := w.fake(high).masterOfEpoch(7)
-			peer.live = true
-
-			// The node ignores that master for longer than a lease, and yet does not claim.
-			w.run(3 * down)
-			if got := n.eventTypes(); got != "peer.ask-levels" || !n.m.View(w.now).AwaitsLevels {
-				t.Fatalf("events = %q, want one question, and a view that shows the wait", got)
-			}
-
-			n.step(election.PeerLevels{Peer: peer.id(), Levels: answer})
-			w.run(2 * down)
-			if answer == tooOld {
-				n.wantRefusal(t)
-			} else if v := n.m.View(w.now); v.Follow.Instance != peer.id() || strings.Contains(n.kinds(), "claim") {
-				t.Errorf("the node follows %v and has sent %s, want it to follow the master", v.Follow, n.kinds())
-			}
-		})
-	}
+func TestStartingInstanceRefusesAnInstanceWithoutLevels(t *testing.T) {
+	w := newWorld(t)
+	n := w.node(me)
+	old := w.fake(high).masterOfEpoch(7).announce(release.Levels{})
+	old.p.Cache = old.addr
+	old.send(heartbeat.KindHeartbeat)
+	n.wantRefusal(t)
 }
 
 func TestWitnessDatabaseDoesNotEndTheStartBeforeTheMasterIsHeard(t *testing.T) {
 	w := newWorld(t)
-	n := w.node(me, asksLevels, quorum(2))
+	n := w.node(me, quorum(2))
 	old := w.fake(high).masterOfEpoch(7).announce(tooOld)
 	database := w.fake(low)
 	database.addr = netip.AddrPort{}
@@ -94,23 +75,14 @@ func TestWitnessDatabaseDoesNotEndTheStartBeforeTheMasterIsHeard(t *testing.T) {
 	database.send(heartbeat.KindHeartbeat, sees(old, 1))
 	old.send(heartbeat.KindHeartbeat)
 	n.wantRefusal(t)
-	if got := n.eventTypes(); strings.Contains(got, "ask-levels") {
-		t.Errorf("events = %q, want no question about the database", got)
-	}
 }
 
 func TestRunningInstanceStaysBesideAnOldPeer(t *testing.T) {
 	w := newWorld(t)
-	n := w.node(me, asksLevels)
+	n := w.node(me)
 	w.runUntilMaster(n)
-	peer := w.slave(high)
-
-	// The first question gets no answer, so it is repeated.
-	w.run(2 * delay)
-	n.step(election.PeerLevels{Peer: peer.id()})
-	w.run(2 * down)
-	n.step(election.PeerLevels{Peer: peer.id(), Levels: tooOld})
-	w.run(down)
+	w.slave(high).announce(tooOld)
+	w.run(3 * down)
 
 	n.wantState(master)
 	if peers := n.m.View(w.now).Peers; len(peers) != 1 || !peers[0].Confirmed || peers[0].Levels != tooOld {

@@ -93,7 +93,7 @@ func quorumRig(t *testing.T) *rig {
 	r.template = peer{firstHeardAt: r.startedAt, packetCount: 100}
 	r.template.Packet = heartbeat.Packet{
 		Flags:     heartbeat.FlagVoter,
-		Traits:    announce.TraitTold | announce.TraitVoters,
+		Traits:    announce.TraitVoters,
 		Seq:       1,
 		Quorum:    2,
 		Votes:     1,
@@ -116,7 +116,7 @@ func bootedRig(t *testing.T) *rig {
 	cfg.Self = heartbeat.InstanceID{'b', 0xff}
 
 	r := newRig(t, cfg, State{MaxEpoch: 7, Reigned: 7}, 0)
-	r.template.Packet = heartbeat.Packet{Traits: announce.TraitTold, Seq: 10, Votes: 1}
+	r.template.Packet = heartbeat.Packet{Traits: announce.TraitSections, Seq: 10, Votes: 1}
 	return r
 }
 

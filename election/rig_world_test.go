@@ -522,7 +522,7 @@ func promoteWait(d time.Duration) option {
 
 // withTraits makes a fake send the field Traits.
 func withTraits(f *fake) *fake {
-	f.p.Traits = announce.TraitTold
+	f.p.Traits = announce.TraitSections
 	return f
 }
 

@@ -317,7 +317,7 @@ func TestUnreadySlaveRanksLastWhateverItsPosition(t *testing.T) {
 			preferred.p.Position, preferred.p.Flags = 1, heartbeat.FlagCandidate
 			preferred.p.Reasons = why
 			if why != 0 {
-				preferred.p.Traits = announce.TraitTold | announce.TraitReasons
+				preferred.p.Traits = announce.TraitReasons
 				preferred.p.Flags |= heartbeat.FlagUnhealthy
 			}
 			preferred.send(heartbeat.KindHeartbeat)
@@ -401,7 +401,7 @@ func TestPlannedHandoverWaitsForAReadySlave(t *testing.T) {
 	w, n, a, b := masterWithSlaves(t, func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
 	slavesReport := func(why announce.Reasons) {
 		for _, f := range []*fake{a, b} {
-			f.p.Traits, f.p.Reasons = announce.TraitTold|announce.TraitReasons, why
+			f.p.Traits, f.p.Reasons = announce.TraitSections|announce.TraitReasons, why
 			f.send(heartbeat.KindHeartbeat)
 		}
 		w.run(flight)

@@ -22,7 +22,7 @@ func TestInstanceThatLostItsStateVotesOnlyAfterItIsListedAgain(t *testing.T) {
 		list.Add(announce.Seat{Node: [4]byte(node[:4]), Mark: 1, Votes: 1})
 	}
 	for _, f := range []*fake{a, b} {
-		f.p.Traits, f.p.Mark, f.p.Wish, f.p.Voters = announce.TraitTold|announce.TraitVoters, 1, 1, list
+		f.p.Traits, f.p.Mark, f.p.Wish, f.p.Voters = announce.TraitSections|announce.TraitVoters, 1, 1, list
 	}
 
 	// Its own vote and that of a do not elect it.
@@ -62,7 +62,7 @@ func TestVoteOfAPeerWithALaterListDoesNotCount(t *testing.T) {
 
 	self, gone, other := config(me).Node, heartbeat.NodeID{98}, heartbeat.NodeID{99}
 	for _, f := range []*fake{a, x} {
-		f.p.Traits, f.p.Mark, f.p.Wish = announce.TraitTold|announce.TraitVoters, 1, 1
+		f.p.Traits, f.p.Mark, f.p.Wish = announce.TraitSections|announce.TraitVoters, 1, 1
 	}
 	a.grants, a.p.Voters, x.p.Voters = false, voters(1, self, a.p.Node, gone), voters(3, a.p.Node, x.p.Node, other)
 
@@ -686,7 +686,7 @@ func TestForceIsAdvisedOnlyIfVotersAreMissing(t *testing.T) {
 	}
 	n = w.node(me, quorum(2), saved(election.State{Reigned: 1, Mark: 1, Voters: list}))
 	reinstalled := w.voter(low, 2)
-	reinstalled.p.Traits, reinstalled.p.Mark, reinstalled.p.Wish = announce.TraitTold|announce.TraitVoters, 9, 1
+	reinstalled.p.Traits, reinstalled.p.Mark, reinstalled.p.Wish = announce.TraitSections|announce.TraitVoters, 9, 1
 	w.run(4 * down)
 	const needsMaster = "1 vote is heard, 2 votes are needed; only a master can give a vote"
 	if v := n.m.View(w.now); !strings.HasPrefix(v.NoMajority, needsMaster) || !v.ForceHelps {

@@ -10,31 +10,19 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/ha"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// The old peer answers later than Join would wait for a cluster that is silent.
 func TestJoinFailsBesideAnOldRelease(t *testing.T) {
 	system.Test(t)
 	const cluster, delay = "old", 100 * time.Millisecond
 	id := heartbeat.InstanceID{1}
 	port := system.FreePort(t)
+	cachePort := system.FreePort(t)
 
-	peer, err := cache.Open(cache.Config{
-		Cluster: cluster,
-		Name:    "b",
-		Bind:    netip.MustParseAddrPort("127.0.0.1:0"),
-		Answer: func() []byte {
-			time.Sleep(5 * delay)
-			return fmt.Appendf(nil, `{"id":%q,"report":{}}`, id.String())
-		},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
 	conn, err := net.Dial("udp", fmt.Sprint("127.0.0.1:", port))
 	if err != nil {
 		t.Fatal(err)
@@ -42,13 +30,13 @@ func TestJoinFailsBesideAnOldRelease(t *testing.T) {
 
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
-	running.Go(func() { _ = peer.Run(t.Context()) })
 	running.Go(func() {
 		defer conn.Close()
 		codec, _ := heartbeat.NewCodec(cluster, 0)
 		p := heartbeat.Packet{
 			Kind: heartbeat.KindHeartbeat, State: heartbeat.StateSlave,
-			Instance: id, Name: "b", Cache: peer.Addr(), Delay: delay, Retries: 10,
+			Instance: id, Name: "b", Delay: delay, Retries: 10,
+			Cache: netip.MustParseAddrPort(fmt.Sprint("127.0.0.1:", cachePort)),
 		}
 		for ; t.Context().Err() == nil; time.Sleep(delay / 10) {
 			p.Seq++
@@ -65,7 +53,8 @@ func TestJoinFailsBesideAnOldRelease(t *testing.T) {
 	if err == nil {
 		_ = c.Close()
 	}
-	if want := `"b" runs a release before 0.13.0`; err == nil || !strings.Contains(err.Error(), want) {
+	want := `"b" runs a release before ` + release.OldestVersion
+	if err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("Join = %v, want %q in it", err, want)
 	}
 }

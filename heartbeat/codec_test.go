@@ -294,9 +294,8 @@ func laterPacket() *Packet {
 // Packets of the first release end with the heard list, and so does one without traits.
 func TestTraits(t *testing.T) {
 	c := codec(t, "orders", 3, key1)
-	for _, traits := range []announce.Traits{0, announce.TraitTold, announce.TraitTold | announce.TraitLone,
-		announce.TraitTold | announce.TraitAsks, announce.TraitTold | announce.TraitReasons, announce.TraitTold |
-			announce.TraitCause} {
+	for _, traits := range []announce.Traits{0, announce.TraitLone,
+		announce.TraitAsks, announce.TraitReasons, announce.TraitCause} {
 		p := fullPacket()
 		if p.Traits = traits; traits.Has(announce.TraitReasons) {
 			p.Reasons = announce.ReasonDisk | announce.ReasonStarting
@@ -312,7 +311,7 @@ func TestTraits(t *testing.T) {
 			t.Errorf("traits %b: %d bytes more", traits, more)
 		}
 		if end := b[:len(b)-tagSize]; traits.Has(announce.TraitReasons) &&
-			!bytes.HasSuffix(end, []byte{0x41, 0x12, 0x00}) {
+			!bytes.HasSuffix(end, []byte{0x40, 0x12, 0x00}) {
 			t.Errorf("it ends with % x", end[len(end)-3:])
 		}
 		var got Packet
@@ -495,7 +494,7 @@ func TestVotersOnTheWire(t *testing.T) {
 	c := codec(t, "default", 0, Key{1})
 	p := fullPacket()
 	p.Name, p.Heard = strings.Repeat("x", MaxName), make([]Heard, 32)
-	p.Traits = announce.TraitTold | announce.TraitVoters | announce.TraitReasons | announce.TraitCause
+	p.Traits = announce.TraitVoters | announce.TraitReasons | announce.TraitCause
 	p.Mark, p.Wish = 7, 2
 	p.Voters = announce.Voters{Epoch: MaxEpoch, N: 7, Quorum: 8}
 	for i := range byte(announce.MaxSeats) {

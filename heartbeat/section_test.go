@@ -144,7 +144,7 @@ func TestLongestPacket(t *testing.T) {
 	p := fullPacket()
 	p.Name = strings.Repeat("x", MaxName)
 	p.Heard = make([]Heard, 32)
-	p.Traits = announce.TraitTold | announce.TraitVoters | announce.TraitReasons | announce.TraitCause |
+	p.Traits = announce.TraitVoters | announce.TraitReasons | announce.TraitCause |
 		announce.TraitSections
 	p.Voters = announce.Voters{Epoch: MaxEpoch, Quorum: 8}
 	for i := range byte(announce.MaxSeats) {

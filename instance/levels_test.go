@@ -18,6 +18,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -110,9 +111,9 @@ func hasVersionProblem(s admin.Status) bool {
 
 func TestStartBesideARecordedOldReleaseFails(t *testing.T) {
 	n, port := openBesideRecorded(t)
-	at := playRecordedPeer(t, "0.12.0", port)
+	at := playRecordedPeer(t, "0.13.0", port)
 
-	const want = `the peer "b" runs a release before 0.13.0`
+	const want = `the peer "b" runs a release before ` + release.OldestVersion
 	if err := CheckReleases(t.Context(), n.settings, []netip.AddrPort{at})["b"]; err == nil {
 		t.Error("CheckReleases accepts b")
 	}
@@ -123,7 +124,7 @@ func TestStartBesideARecordedOldReleaseFails(t *testing.T) {
 
 func TestStartBesideTheRecordedPreviousReleaseSucceeds(t *testing.T) {
 	n, port := openBesideRecorded(t)
-	at := playRecordedPeer(t, "0.13.0", port)
+	at := playRecordedPeer(t, release.OldestVersion, port)
 	if refused := CheckReleases(t.Context(), n.settings, []netip.AddrPort{at}); len(refused) > 0 {
 		t.Errorf("CheckReleases = %v, want no error", refused)
 	}
@@ -140,7 +141,7 @@ func TestRunningMasterReportsARecordedOldRelease(t *testing.T) {
 	runUntilCleanup(t, n)
 	awaitStatus(t, n, "a master", func(s admin.Status) bool { return s.Master != nil })
 
-	playRecordedPeer(t, "0.12.0", port)
+	playRecordedPeer(t, "0.13.0", port)
 	awaitStatus(t, n, "the problem version", hasVersionProblem)
 	if s := n.Status(); s.Master == nil {
 		t.Errorf("status = %+v, want a master", s)

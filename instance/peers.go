@@ -40,10 +40,9 @@ func (n *Node) answerPeer() []byte {
 		a.Master = n.ownMasterReport()
 	}
 
-	a.WorksForMs = new(int64)
 	if n.manager.Guard().Open() {
 		a.Profile = new(n.counter.Profile())
-		a.WorksForMs = new(n.history.WorksFor().Milliseconds())
+		a.WorksForMs = n.history.WorksFor().Milliseconds()
 	}
 	return a.Encode()
 }
@@ -63,10 +62,10 @@ func askPeerAt(ctx context.Context, c *cache.Cache, at netip.AddrPort) peerinfo.
 // askWorksFor requests from a master for how long its service has worked without a restart.
 func (n *Node) askWorksFor(ctx context.Context, master election.PeerView) (_ time.Duration, isKnown bool) {
 	a := askPeerAt(ctx, n.cache, master.Cache)
-	if a.ID != master.ID.String() || a.WorksForMs == nil {
+	if a.ID != master.ID.String() {
 		return 0, false
 	}
-	return time.Duration(*a.WorksForMs) * time.Millisecond, true
+	return time.Duration(a.WorksForMs) * time.Millisecond, true
 }
 
 // newPeerReports returns the part that requests the peers' settings, and the runs of their jobs.
@@ -90,6 +89,5 @@ func (n *Node) ownReport(edits keyring.Edits) peerinfo.Report {
 	r.ManualStop = n.jobs.ManualStop()
 	r.FailedStart = n.ownFailedStart()
 	r.Levels = release.Own()
-	r.AnnouncesStart = true
 	return r
 }

@@ -6,10 +6,10 @@ type Traits uint8
 
 // The following constants are the traits, see PROTOCOL.md §1.3.
 const (
-	TraitTold    Traits = 1 << iota // the packet has the field Traits
+	_            Traits = 1 << iota // ignored
 	TraitLone                       // the sender or its master was cut off when it became master (§5)
 	TraitAsks                       // the sender misses its master, or is master and misses all; peers should answer
-	TraitQuiet                      // the sender supports the long lease of a witness's vote (§6.8)
+	_                               // ignored
 	TraitVoters                     // the packet has the list of voters that the sender has stored
 	TraitCause                      // the packet has the field Cause
 	TraitReasons                    // the packet has the field Reasons

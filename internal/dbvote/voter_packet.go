@@ -17,7 +17,7 @@ func (v *Voter) packet() *heartbeat.Packet {
 		Kind:     heartbeat.KindHeartbeat,
 		State:    heartbeat.StateSlave,
 		Flags:    heartbeat.FlagVoter,
-		Traits:   announce.TraitTold | announce.TraitVoters | announce.TraitSections,
+		Traits:   announce.TraitVoters | announce.TraitSections,
 		Node:     Node,
 		Name:     Name,
 		Instance: v.id,

@@ -1,6 +1,9 @@
 package release
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // Levels is what an instance announces to its peers. The zero value means that its levels are not known.
 type Levels struct {
@@ -10,6 +13,10 @@ type Levels struct {
 
 // Own returns the levels of this build.
 func Own() Levels { return Levels{Level: Level, Oldest: OldestLevel} }
+
+// OrLastUnannounced returns the levels of an instance that has announced p. The releases up to 0.13.0 announce none, so
+// an instance without levels counts as the last of them.
+func (p Levels) OrLastUnannounced() Levels { return cmp.Or(p, Levels{Level: 13}) }
 
 // IsKnown reports whether p is more than the zero value.
 func (p Levels) IsKnown() bool { return p.Level > 0 }

@@ -156,7 +156,6 @@ func TestOdd(t *testing.T) {
 		}
 	}
 	newcomer := func(n []Node) []Node { return append(n, Node{Name: "x", Votes: 1, Quorum: -1}) }
-	previous := func(n []Node) []Node { n[0].Release = 13; return n }
 	unequal := func(n []Node) []Node { n[2].Quorum = 1; return n }
 	for _, c := range effort.Every(5, []struct {
 		name string
@@ -186,8 +185,6 @@ func TestOdd(t *testing.T) {
 		{"stopped clocks, quorum 3", q3, Faults{Pause: "freeze"}},
 		{"stopped clocks, quorum 5", q5, Faults{Pause: "freeze"}},
 		{"stopped clocks, AP 3", ap3, Faults{Pause: "freeze"}},
-		{"one of 0.13.0, quorum 5", with(q5, previous), Faults{}},
-		{"one of 0.13.0, AP 3", with(ap3, previous), Faults{}},
 		{"signed, quorum 3", q3, Faults{Key: true}},
 		{"signed, AP 3", ap3, Faults{Key: true}},
 		{"10ms, quorum 3", q3, Faults{Delay: 10 * time.Millisecond}},

@@ -163,8 +163,7 @@ func (n *node) start() {
 		HandoverWait: s.down() * 21 / 20, // longer than an embargo
 		Kept:         s.keeps(), Store: s.store != nil,
 		Founding: n.founding(), Members: n.members,
-		HasJobs:    s.sc.Jobs > 0,
-		AsksLevels: n.spec.Release == 0,
+		HasJobs: s.sc.Jobs > 0,
 	}
 	for name := range strings.SplitSeq(n.spec.Voters, ",") {
 		if name != "" {
@@ -307,7 +306,7 @@ func (n *node) read(it item) {
 		}
 		it.data.opened = true
 	}
-	n.step(election.Received{Packet: &it.data.pkt, From: addr(it.from)})
+	n.step(election.Received{Packet: n.asReadByRelease(&it.data.pkt), From: addr(it.from)})
 }
 
 // step tells the machine what happened, and before that where the log stands.
@@ -456,8 +455,6 @@ func (n *node) do(e election.Event) {
 	case election.EventEpoch:
 		n.epoch, n.ownTerm = e.Epoch, e.Epoch
 		s.chk.newEpoch(n, e.Epoch)
-	case election.EventAskLevels:
-		later(n.delay(), election.PeerLevels{Peer: e.Peer, Levels: s.levelsOf(e.Peer)})
 	case election.EventUnsupported:
 		n.checkRefusal()
 	case election.EventMaintenance:

@@ -5,24 +5,23 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/release"
 )
 
-// UPGRADE(0.13.0): 0.13.0 has the election of 0.12.0, and neither announces a level. A node with the option release is
-// such a peer, which a starting node has to accept or to refuse.
-
-// applyRelease removes the levels from a packet if the node's release announces none.
+// applyRelease gives a packet the levels of the node's release. A node with the option release has today's election,
+// and differs only in those levels.
 func (n *node) applyRelease(p *heartbeat.Packet) {
-	if n.spec.Release != 0 {
-		p.Levels = release.Levels{}
+	if level := uint8(n.spec.Release); level != 0 {
+		p.Levels = release.Levels{Level: level}
 	}
 }
 
-// levelsOf returns what an instance answers if it is asked for its levels. A dead or frozen one does not answer.
-func (s *sim) levelsOf(id heartbeat.InstanceID) release.Levels {
-	for _, n := range s.nodes {
-		if n.id == id && n.up && !n.frozen {
-			return release.Levels{Level: uint8(n.spec.Release)}
-		}
+// asReadByRelease returns a packet as the node's release reads it. An earlier release refuses none of the nodes.
+func (n *node) asReadByRelease(p *heartbeat.Packet) *heartbeat.Packet {
+	if n.spec.Release == 0 {
+		return p
 	}
-	return release.Levels{}
+
+	accepted := *p
+	accepted.Levels = release.Own()
+	return &accepted
 }
 
 // checkRefusal makes sure that a node which refuses a peer has only listened, and has stored no vote, epoch or voter.

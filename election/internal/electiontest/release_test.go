@@ -2,7 +2,11 @@ package electiontest
 
 import (
 	"fmt"
+	"strconv"
+	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/release"
 )
 
 // Each story runs with a quorum and without one. The checker fails it if two nodes work at once, or if an acknowledged
@@ -10,8 +14,8 @@ import (
 func TestMixedReleases(t *testing.T) {
 	stories := map[string]string{
 		"the old release starts first": `
-node a position=2 release=12
-node b position=3 release=12
+node a position=2 release=REFUSED
+node b position=3 release=REFUSED
 node c position=1
 0s start a b
 90s start c
@@ -22,18 +26,9 @@ node c position=1
 105s expect promotions 1
 105s expect event peer.unsupported 2`,
 
-		"an old slave is left beside a master of 0.13.0": `
-node a position=1 release=13
-node b position=2 release=12
-node c position=3
-0s start a b
-90s start c
-95s expect gone c
-95s expect master a`,
-
 		"all start at once": `
-node a position=2 release=12
-node b position=3 release=12
+node a position=2 release=REFUSED
+node b position=3 release=REFUSED
 node c position=1
 0s start all
 5s expect gone c
@@ -43,7 +38,7 @@ node c position=1
 		"the new release starts first": `
 node a position=1
 node b position=3
-node c position=2 release=12
+node c position=2 release=REFUSED
 0s start a b
 90s start c
 120s expect master a
@@ -54,10 +49,10 @@ node c position=2 release=12
 140s expect at-most peer.unsupported 0
 140s expect at-most cache.maybe-lost 0`,
 
-		"an upgrade from 0.13.0": `
-node a position=1 release=13
-node b position=2 release=13
-node c position=3 release=13
+		"an upgrade from the previous release": `
+node a position=1 release=PREVIOUS
+node b position=2 release=PREVIOUS
+node c position=3 release=PREVIOUS
 node a2 position=1 as=a
 node b2 position=2 as=b
 node c2 position=3 as=c
@@ -75,7 +70,12 @@ node c2 position=3 as=c
 120s expect at-most peer.unsupported 0`,
 	}
 
+	levels := strings.NewReplacer(
+		"PREVIOUS", strconv.Itoa(release.OldestLevel),
+		"REFUSED", strconv.Itoa(release.OldestLevel-1),
+	)
 	for name, story := range stories {
+		story = levels.Replace(story)
 		for _, settings := range []string{"quorum 2\ndurable true", "quorum 0"} {
 			t.Run(name+", "+settings[:len("quorum 0")], func(t *testing.T) {
 				for seed := range 5 {
@@ -89,32 +89,6 @@ node c2 position=3 as=c
 					}
 				}
 			})
-		}
-	}
-}
-
-// The master has only the vote of b, whose restart takes half a second. It must get that vote again within its lease.
-func TestRestartOfANeededVoterKeepsAMasterWithoutALevel(t *testing.T) {
-	const story = `
-quorum 2
-node a position=1 release=13
-node b position=2
-node c position=3 release=13
-0s start all
-20s stop c
-%dms crash b
-%dms start b
-60s expect master a
-60s expect promotions 1`
-
-	for seed := range 20 {
-		stoppedAt := 30000 + 50*seed
-		sc, err := Parse(fmt.Sprintf("seed %d"+story, seed+1, stoppedAt, stoppedAt+500))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if r := mustRun(t, sc); len(r.Violations) > 0 {
-			t.Errorf("seed %d: violations %v, want none", seed+1, r.Violations)
 		}
 	}
 }

@@ -53,7 +53,7 @@ type Node struct {
 	As        string // has this name on the wire: a clone
 	Continue  bool   // isolation: continue
 	Command   bool   // a refused connection to it says nothing
-	Release   int    // 12 or 13 for a release that announces no level; 0 = this one
+	Release   int    // the level of the node's release; 0 = this one
 	NoCommits bool   // votes, but has no election.Config.Commits
 	NoList    bool   // votes, but stores no list of voters, so it is admitted without delay
 	NoCopy    bool   // keeps no copy of the cache, and is no candidate

@@ -24,9 +24,7 @@ type Answer struct {
 	// Profile has the durations of workflows and steps. It is sent only by a master.
 	Profile *admin.Profile `json:"profile,omitempty"`
 	// WorksForMs is how long the service has worked on the instance without a restart, or 0 if it does not work there.
-	//
-	// UPGRADE(0.13.0): The field is a pointer, because 0.13.0 does not send it.
-	WorksForMs *int64 `json:"worksForMs,omitempty"`
+	WorksForMs int64 `json:"worksForMs"`
 	// Master is sent only by a master.
 	Master *MasterReport `json:"master,omitempty"`
 }
@@ -45,17 +43,15 @@ type MasterReport struct {
 // Levels returns the levels of the instance that has sent the answer. They are zero if the answer is not that of an
 // instance, because a program that runs a cache by itself may answer anything.
 func (a Answer) Levels() release.Levels {
-	switch {
-	case a.ID == "":
+	if a.ID == "" {
 		return release.Levels{}
-	case a.Report != nil && a.Report.Levels.IsKnown():
-		return a.Report.Levels
-	case a.Report != nil && a.Report.AnnouncesStart:
-		// UPGRADE(0.13.0): 0.13.0 sends no level. Its version text would not do either, because a Go program has none,
-		// or has its own.
-		return release.Levels{Level: 13}
 	}
-	return release.Levels{Level: 12} // The release is 0.12.0, or one before it.
+
+	var announced release.Levels
+	if a.Report != nil {
+		announced = a.Report.Levels
+	}
+	return announced.OrLastUnannounced()
 }
 
 // maxAnswer is the size limit of an answer in bytes. cache.Config.Answer allows 1 MiB, of which 4 KiB are reserved for

@@ -21,11 +21,11 @@ func TestAnswerIsTheHistoryWithFurtherFields(t *testing.T) {
 	a := Answer{History: admin.History{ID: "1"}, Report: &Report{Keys: []string{"none"}}}
 	ofSlave := strings.TrimSuffix(string(encode(a.History)), "}") +
 		`,"members":` + string(encode(a.Members)) + `,"report":{"settings":null,"keys":["none"]}`
-	if got := string(a.Encode()); got != ofSlave+"}" {
+	if got := string(a.Encode()); got != ofSlave+`,"worksForMs":0}` {
 		t.Errorf("a slave answers %s", got)
 	}
 	a.Profile = &admin.Profile{Instance: "a"}
-	if got := string(a.Encode()); got != ofSlave+`,"profile":`+string(encode(a.Profile))+"}" {
+	if got := string(a.Encode()); got != ofSlave+`,"profile":`+string(encode(a.Profile))+`,"worksForMs":0}` {
 		t.Errorf("a master answers %s", got)
 	}
 }

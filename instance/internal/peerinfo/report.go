@@ -29,11 +29,6 @@ type Report struct {
 	FailedStart FailedStart `json:"failedStart,omitzero"`
 	// Levels says with which releases the instance may share a cluster. Its heartbeats have the same.
 	Levels release.Levels `json:"levels,omitzero"`
-	// AnnouncesStart is always sent as true.
-	//
-	// UPGRADE(0.13.0): The field is all that tells 0.13.0 from 0.12.0 in a Go program, and a drain of 0.13.0 waits
-	// longer for a successor without it.
-	AnnouncesStart bool `json:"announcesStart,omitempty"`
 }
 
 // FailedStart says when and why a master gave up starting its service. The zero value means that none has failed.
