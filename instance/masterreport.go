@@ -96,8 +96,7 @@ func (n *Node) fetchMasterReport(ctx context.Context, v election.View) {
 	case a.ID != master.ID.String():
 		r.whyUnknown = fmt.Sprintf("the master %s cannot be reached", master.Name)
 	case a.Master == nil:
-		// UPGRADE(0.13.0): A master of that release sends no report.
-		r.whyUnknown = fmt.Sprintf("the master %s does not report them; ask there", master.Name)
+		r.whyUnknown = fmt.Sprintf("%s is no longer master", master.Name)
 	default:
 		r.MasterReport = *a.Master
 	}

@@ -107,21 +107,6 @@ func TestFencedStepIsRefusedWithoutALedger(t *testing.T) {
 	}
 }
 
-// gatekeeper is a plugin that expects to be asked before a step runs.
-type gatekeeper struct{ observer }
-
-func (gatekeeper) Fence(ctx context.Context, _ string, _ profiler.Event) (context.Context, error) {
-	return ctx, nil
-}
-
-func (gatekeeper) Resume(context.Context, profiler.Event) {}
-
-func TestPluginThatExpectsToPrecedeAStepIsRejected(t *testing.T) {
-	_, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{gatekeeper{}}})
-	wantText(t, err, "has a method Fence")
-	wantText(t, err, "has a method Resume")
-}
-
 var errRan = errors.New("it ran")
 
 func forbidden(context.Context) error { return errRan }

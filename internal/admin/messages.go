@@ -213,10 +213,6 @@ type MessageDetail struct {
 	// Findings says what is wrong with the message, and what an operator can do. One that the status does not report
 	// has no code.
 	Findings []Finding `json:"findings,omitempty"`
-	// Situation repeats Now if there are Findings.
-	//
-	// UPGRADE(0.13.0): The command line of that release prints this field in place of Now if there are findings.
-	Situation string `json:"situation,omitempty"`
 }
 
 // MessageEffect is a call of profiler.Effect or profiler.Undo. Its result is not shown.

@@ -1,8 +1,6 @@
 package finding
 
 import (
-	"regexp"
-
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
@@ -31,28 +29,9 @@ func InCluster(all []admin.Finding, cluster string) {
 func aimedRemedies(f admin.Finding, flagsFor func(on string) string) []admin.Remedy {
 	remedies := f.Remedies.Items()
 	for i, r := range remedies {
-		if r.Subcommand == "" {
-			r.Subcommand, r.Arguments = splitCommand(r.Command)
-		}
 		if r.Subcommand != "" {
 			remedies[i].Command = r.Subcommand + flagsFor(r.On) + r.Arguments
 		}
 	}
 	return remedies
-}
-
-// connecting matches the beginning of each advised command that connects to an instance, and the flag of [InCluster].
-var connecting = regexp.MustCompile(`^(interlok-ha (?:(?:cache|fence|maintenance|members|messages) [a-z-]+|` +
-	`acknowledge|backup|drain|forget|history|promote|resume|status|switchover))(?: --cluster \S+)?`)
-
-// splitCommand returns the fields Subcommand and Arguments of a remedy that has only a command.
-//
-// UPGRADE(0.13.0): An instance of 0.13.0 sends neither field, and this command line reads its findings until the
-// instance is restarted.
-func splitCommand(command string) (subcommand, arguments string) {
-	match := connecting.FindStringSubmatch(command)
-	if match == nil {
-		return "", ""
-	}
-	return match[1], command[len(match[0]):]
 }

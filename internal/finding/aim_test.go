@@ -18,9 +18,6 @@ func TestAimReplacesOnlyTheFlagsThatChooseAnInstance(t *testing.T) {
 	for want, all := range map[string][]admin.Finding{
 		"interlok-ha events --socket /s --follow": advising(shell.Interlok("events --follow")),
 		"interlok-ha doctor --cluster dns":        advising(shell.Interlok("doctor")),
-		"interlok-ha cache rm --socket /s k": {{
-			Remedies: admin.ListOf([]admin.Remedy{{Command: "interlok-ha cache rm --cluster dns k"}}),
-		}},
 	} {
 		Aim(all, func(string) string { return " --socket /s" })
 		if got := all[0].Remedies.Items()[0].Command; got != want {

@@ -28,9 +28,6 @@ type request struct {
 
 	// Compare repeats Start.Compare, which is no part of the JSON of a run.
 	Compare bool `json:"compare,omitempty"`
-
-	// UPGRADE(0.13.0): A slave of that release sends StartInOrder in place of Start if the run has an order key.
-	StartInOrder *flowapi.Run `json:"startInOrder,omitempty"`
 }
 
 func (r request) check() error {
@@ -94,7 +91,6 @@ func (e *Engine) Serve(ctx context.Context, b []byte) []byte {
 
 	var r request
 	err := json.Unmarshal(b, &r)
-	r.Start = cmp.Or(r.Start, r.StartInOrder)
 	if r.Start != nil {
 		r.Start.Compare = r.Compare
 	}

@@ -27,8 +27,6 @@ const (
 )
 
 // formatScopes is the format of a run with branches, signals or a parent, until the run is done.
-//
-// UPGRADE(0.13.0): That release writes this format and the next, and so finds its runs unchanged after a rollback.
 const formatScopes = 2
 
 // formatOrdered is the format of a run with an order key, until the run is done.

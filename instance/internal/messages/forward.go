@@ -127,7 +127,8 @@ func (f Forwarder) onMaster(ctx context.Context, c forwardedChange) (outcome, er
 				c.From = status.Instance.Name
 				return f.forward(ctx, c, m.Name)
 			}
-			if hint := whyNotForwarded(err); hint != "" {
+			if errors.Is(err, cachetypes.ErrNoCalls) {
+				const hint = "a slave passes it on only in a cluster that has a key; see failover.key.file"
 				detail := fmt.Sprintf("master is %s on %s: run it there", m.Name, m.Address)
 				return outcome{}, apierror.New(admin.KindNotMaster, detail, hint, cache.ErrNotMaster)
 			}
@@ -140,20 +141,6 @@ func (f Forwarder) onMaster(ctx context.Context, c forwardedChange) (outcome, er
 		}
 	}
 	return f.apply(ctx, c)
-}
-
-// UPGRADE(0.13.0): A master of that release refuses a forwarded change, with an answer that lacks its name.
-var errOldMaster = errors.New("the master's release accepts no change from a slave")
-
-// whyNotForwarded returns the hint for a master that accepts no changes from slaves, and "" for any other error.
-func whyNotForwarded(err error) string {
-	switch {
-	case errors.Is(err, cachetypes.ErrNoCalls):
-		return "a slave passes it on only in a cluster that has a key; see failover.key.file"
-	case errors.Is(err, errOldMaster):
-		return "a slave passes it on once the master is upgraded"
-	}
-	return ""
 }
 
 // probe returns nil if the master works, and accepts changes.
@@ -196,9 +183,6 @@ func (f Forwarder) call(ctx context.Context, c forwardedChange) (o outcome, _ er
 
 	if err := json.Unmarshal(answer, &o); err != nil {
 		return o, fmt.Errorf("read the master's answer: %w", err)
-	}
-	if o.Master == "" {
-		return o, errOldMaster
 	}
 	return o, nil
 }

@@ -94,16 +94,14 @@ func TestOnlyTheProbeIsRepeated(t *testing.T) {
 
 func TestMasterThatAcceptsNoChangesIsNamed(t *testing.T) {
 	m := newMaster(t)
-	for hint, call := range map[string]callFunc{
-		"has a key": func(context.Context, []byte) ([]byte, error) { return nil, cachetypes.ErrNoCalls },
-		// UPGRADE(0.13.0): A master of that release passes every call to its engine of workflows.
-		"upgraded": func(ctx context.Context, b []byte) ([]byte, error) { return m.cfg.Runs.Serve(ctx, b), nil },
-	} {
-		_, err := m.onSlave(call).Cancel(t.Context(), admin.MessageRef{ID: "o-17"})
-		m.refuses(err, admin.KindNotMaster, "master is a on 192.0.2.7: run it there")
-		if e, _ := errors.AsType[*admin.Error](err); !strings.Contains(e.Mend, hint) {
-			t.Errorf("the hint is %q, want one with %q", e.Mend, hint)
-		}
+	refuse := func(context.Context, []byte) ([]byte, error) { return nil, cachetypes.ErrNoCalls }
+
+	_, err := m.onSlave(refuse).Cancel(t.Context(), admin.MessageRef{ID: "o-17"})
+	m.refuses(err, admin.KindNotMaster, "master is a on 192.0.2.7: run it there")
+
+	const hint = "has a key"
+	if e, _ := errors.AsType[*admin.Error](err); !strings.Contains(e.Mend, hint) {
+		t.Errorf("the hint is %q, want one with %q", e.Mend, hint)
 	}
 }
 

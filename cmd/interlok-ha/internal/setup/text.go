@@ -26,7 +26,6 @@ var sections = []struct {
 		[]string{keyPort, keyBind}},
 	{"A silent master is replaced after delay x retries. Raise the delay if machines or network pause that long.",
 		[]string{keyDelay, keyRetries}},
-	{"With disk, a write to the cache is acknowledged when a majority has synced it to disk.", []string{keyCommit}},
 	{"What the master has and runs.", []string{keyAddress, keyUnit}},
 	{"With false this machine is a witness: it votes, and never runs the service.", []string{keyCandidate}},
 }
