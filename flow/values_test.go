@@ -1,7 +1,9 @@
 package flow
 
 import (
+	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -22,6 +24,38 @@ func TestComputedFieldsAreReadBack(t *testing.T) {
 	}
 	if _, err := decode[struct{ Renamed int }]([]byte(`{"Cents":5}`)); err == nil {
 		t.Error("a field was lost without an error")
+	}
+}
+
+// token hides its text from logs, which have a pointer to it.
+type token string
+
+func (*token) MarshalJSON() ([]byte, error) { return []byte(`"***"`), nil }
+
+// euros is a number of cents that is written as whole euros.
+type euros int
+
+func (e *euros) MarshalJSON() ([]byte, error) { return fmt.Append(nil, *e/100), nil }
+
+func (e *euros) UnmarshalJSON(b []byte) error {
+	err := json.Unmarshal(b, (*int)(e))
+	*e *= 100
+	return err
+}
+
+// Other bytes would make the repeated start of a stored run differ.
+func TestMethodOfAPointerIsNotCalledOnAValue(t *testing.T) {
+	got, err := encode("it", struct{ Token token }{"<t>"})
+	if want := `{"Token":"<t>"}`; string(got) != want || err != nil {
+		t.Errorf("the JSON = %s with the error %v, want %s", got, err, want)
+	}
+
+	type order struct{ Price euros }
+	if _, err := encode("it", order{500}); !strings.Contains(fmt.Sprint(err), "value.Price") {
+		t.Errorf("the error for a value = %v, want one about value.Price", err)
+	}
+	if got, err := encode("it", &order{500}); string(got) != `{"Price":5}` || err != nil {
+		t.Errorf("the JSON of a pointer = %s with the error %v, want a price of 5", got, err)
 	}
 }
 

@@ -31,14 +31,17 @@ func encodeResult[T any](result *T) ([]byte, error) {
 	}
 
 	stored, skipped, err := storedjson.Decode[T](b)
+
+	// The comparison comes first, because it also names the field that decoding has failed to fill.
+	if err := storedjson.Compare(result, &stored); err != nil {
+		return nil, err
+	}
+
 	switch {
 	case err != nil:
 		const remedy = "return only what later steps need"
 		return nil, fmt.Errorf("its JSON cannot be read back: %s; %s", withoutValue(err, reflect.TypeFor[T]()), remedy)
 	case !skipped:
-		if err := storedjson.CheckLoss(*result); err != nil {
-			return nil, err
-		}
 		*result = stored
 		return b, nil
 	}

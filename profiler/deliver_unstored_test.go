@@ -5,6 +5,7 @@ import (
 	"math"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
@@ -22,6 +23,12 @@ type payment struct {
 	cents   int
 }
 
+// stampedReceipt has the MarshalJSON of its time, which leaves the receipt out.
+type stampedReceipt struct {
+	time.Time
+	Receipt string
+}
+
 // charging returns a function that calls the effect "charge" with this result, and returns its error.
 func charging[T any](result T) func(context.Context) error {
 	return func(ctx context.Context) error {
@@ -34,6 +41,8 @@ func TestResultThatCannotBeStoredGivesItsMessageUp(t *testing.T) {
 	for why, charge := range map[string]func(context.Context) error{
 		"value.cents":         charging(payment{"r", 1999}),
 		"value[] of the type": charging(map[string]any{"id": int64(1<<53 + 1)}),
+		"are not UTF-8":       charging("M\xfcller"),
+		"value.Receipt":       charging(stampedReceipt{time.Now(), "r"}),
 		"cannot be read back": charging(writeOnly(7)),
 		"NaN":                 charging(math.NaN()),
 		"the limit is 65536":  charging(strings.Repeat("x", ledger.MaxResults)),

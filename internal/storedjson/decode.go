@@ -1,10 +1,11 @@
-// Package storedjson decodes the stored values of workflows and the results of effects, and makes sure that no field is
-// lost unnoticed.
+// Package storedjson decodes the stored values of workflows and the results of effects, and makes sure that none of
+// them changes unnoticed.
 package storedjson
 
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"reflect"
 )
 
@@ -12,26 +13,38 @@ import (
 // only renamed. That does not apply to the fields which a MarshalJSON method may have added. skipped reports whether
 // there were such fields.
 func Decode[T any](b []byte) (v T, skipped bool, err error) {
+	skipped, err = decodeInto(reflect.ValueOf(&v), b)
+	return v, skipped, err
+}
+
+// decodeInto is [Decode] for the zero value to which target points.
+func decodeInto(target reflect.Value, b []byte) (skipped bool, err error) {
+	// A struct that embeds a pointer has the pointer's UnmarshalJSON, which package json calls on nil.
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("a method for decoding has panicked: %v", cause)
+		}
+	}()
+
 	// JSON without an object has no field that could be unknown. It needs no Decoder, which would allocate 2 KiB.
 	if bytes.IndexByte(b, '{') < 0 {
-		err = json.Unmarshal(b, &v)
-		return v, false, err
+		return false, json.Unmarshal(b, target.Interface())
 	}
 
 	dec := json.NewDecoder(bytes.NewReader(b))
 	dec.DisallowUnknownFields()
-	err = dec.Decode(&v)
-	if err == nil || !addsFields(reflect.TypeFor[T](), map[reflect.Type]bool{}) {
-		return v, false, err
+	err = dec.Decode(target.Interface())
+	if err == nil || !addsFields(target.Type().Elem(), map[reflect.Type]bool{}) {
+		return false, err
 	}
 
 	// The unknown field may be one that a MarshalJSON method has added.
-	v = *new(T)
-	err = json.Unmarshal(b, &v)
+	target.Elem().SetZero()
+	err = json.Unmarshal(b, target.Interface())
 	if err == nil {
-		err = checkFields(treeOf(b), reflect.TypeFor[T]())
+		err = checkFields(treeOf(b), target.Type().Elem())
 	}
-	return v, err == nil, err
+	return err == nil, err
 }
 
 // CheckSkipped checks the fields of b that [Decode] has skipped because a MarshalJSON method may have added them. It

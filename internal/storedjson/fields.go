@@ -51,32 +51,33 @@ func checkFields(stored any, t reflect.Type) (err error) {
 	return err
 }
 
-// fieldType returns the type of the field into which encoding/json reads a name, or nil if the struct t has none.
-func fieldType(t reflect.Type, name string) (found reflect.Type) {
+// fieldType returns the type into which encoding/json reads a name, or nil if the struct t has no place for it.
+func fieldType(t reflect.Type, name string) reflect.Type {
+	// similar is the type of a field whose name differs in its letter case, and rest is that of all unknown names.
+	var similar, rest reflect.Type
+
 	structs := []reflect.Type{t}
 	for i := 0; i < len(structs); i++ { // The list grows by the embedded structs.
-		for field := range structs[i].Fields() {
-			tag, _, _ := strings.Cut(field.Tag.Get("json"), ",")
-			inner := withoutPointer(field.Type)
-			embedded := isEmbeddedStruct(field)
-			isLeftOut := field.Tag.Get("json") == "-" || (!field.IsExported() && !embedded)
-			if isLeftOut {
-				continue
-			}
-
+		for _, f := range traitsOf(structs[i]).fields {
+			inner := withoutPointer(f.typ)
 			switch {
-			case embedded && tag == "":
+			case f.isUnexported:
+			case f.isFlattened && inner.Kind() == reflect.Struct:
 				if !slices.Contains(structs, inner) {
 					structs = append(structs, inner)
 				}
-			case cmp.Or(tag, field.Name) == name:
+			case f.isFlattened && inner.Kind() == reflect.Map:
+				rest = cmp.Or(rest, inner.Elem())
+			case f.isFlattened:
+				rest = cmp.Or(rest, rawType)
+			case f.jsonName == name:
 				return inner
-			case strings.EqualFold(cmp.Or(tag, field.Name), name):
-				found = cmp.Or(found, inner)
+			case strings.EqualFold(f.jsonName, name):
+				similar = cmp.Or(similar, inner)
 			}
 		}
 	}
-	return found
+	return cmp.Or(similar, rest)
 }
 
 // WithoutKeys reduces the path of a [json.UnmarshalTypeError] to the names of fields inside t. The path also has the
@@ -98,8 +99,9 @@ func containsField(t reflect.Type, name string, seen map[reflect.Type]bool) bool
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
 		return containsField(t.Elem(), name, seen)
 	case reflect.Struct:
-		return slices.ContainsFunc(shapeOf(t).fields, func(f shapeField) bool {
-			return f.isStored() && (strings.EqualFold(f.name, name) || containsField(f.typ, name, seen))
+		return slices.ContainsFunc(traitsOf(t).fields, func(f field) bool {
+			hasName := !f.isFlattened && strings.EqualFold(f.jsonName, name)
+			return !f.isUnexported && (hasName || containsField(f.typ, name, seen))
 		})
 	default:
 		return false

@@ -9,9 +9,15 @@ import (
 
 // This file knows the methods by which package json lets a type encode and decode itself.
 
-// WritesItself reports whether t has its own method for encoding JSON or text.
-func WritesItself(t reflect.Type) bool {
-	return writesOwnJSON(t) || has[encoding.TextMarshaler](t) || has[encoding.TextAppender](t)
+// WritesItself reports whether t, or a pointer to it, has a method for encoding JSON or text.
+func WritesItself(t reflect.Type) bool { return isEncoder(reflect.PointerTo(t)) }
+
+// isEncoder reports whether the method set of t has a method for encoding JSON or text.
+func isEncoder(t reflect.Type) bool {
+	return t.Implements(reflect.TypeFor[json.Marshaler]()) ||
+		t.Implements(reflect.TypeFor[jsonv2.MarshalerTo]()) ||
+		t.Implements(reflect.TypeFor[encoding.TextMarshaler]()) ||
+		t.Implements(reflect.TypeFor[encoding.TextAppender]())
 }
 
 // readsItself reports whether t has its own method for decoding JSON or text.

@@ -30,7 +30,7 @@ func TestStreamingAndAppendingMethodsLoseNoField(t *testing.T) {
 		if b, err := json.Marshal(value); string(b) != want {
 			t.Errorf("a %T is encoded as %s, %v, want %s", value, b, err, want)
 		}
-		if err := CheckLoss(value); err != nil {
+		if err := check(value); err != nil {
 			t.Errorf("the error for a %T = %v, want none", value, err)
 		}
 	}
