@@ -32,7 +32,7 @@ func newFleet(t *testing.T, quorum int, settings ...string) *fleet {
 	// A busy machine keeps a lease of 2 s.
 	settings = append(settings, "failover.delay=100ms", "failover.retries=20", "failover.alone.wait=0")
 	if quorum > 0 {
-		settings = append(settings, fmt.Sprint("failover.quorum=", quorum), "failover.cache.commit=disk")
+		settings = append(settings, fmt.Sprint("failover.quorum=", quorum))
 	}
 	c := lab.New(t, settings...)
 	return &fleet{Cluster: c, t: t, running: map[string]*lab.Instance{}, programs: map[string]string{}}
@@ -99,11 +99,7 @@ func (f *fleet) rollOut(program string, between func()) {
 	first := f.master()
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(f.running)), func(name string) bool { return name == first })
 	for _, name := range append([]string{first}, others...) {
-		if program == lab.Binary() {
-			f.restart(program, name)
-		} else {
-			f.goBack(program, name)
-		}
+		f.restart(program, name)
 		between()
 	}
 }

@@ -20,25 +20,18 @@ type userProgram struct {
 	name string
 	// woven says that it is built with `interlok-ha weave`.
 	woven bool
-	// onlyReleased says that it needs a name that only the release has, so that only its instance is upgraded.
-	onlyReleased bool
-	// needsNewInstance says that today's library refuses its workflows under the release's instance.
-	needsNewInstance bool
 	// modules are the folders of further modules, such as "profiler/franz". The program may import their packages,
 	// and whatever they require.
 	modules []string
 }
 
-// compareOutcomes plays a scenario with each combination of the release's and today's instance and library. All
-// outcomes have to equal those of the release alone, apart from the differences in the program's file changed.txt.
+// compareOutcomes plays a scenario with the release, after an upgrade of the instance, and after one of the library
+// too. All outcomes have to equal those of the release, apart from the differences in the program's file changed.txt.
 func compareOutcomes(t *testing.T, p userProgram, scenario func(*trial)) {
 	// The builds take turns, because parallel ones would compile the same packages. The trials mostly wait.
 	oldInstance, newInstance := releasedProgram(t), lab.Binary()
 	oldCommand := p.command(t, releasedSource(t), oldInstance)
-	newCommand := oldCommand
-	if !p.onlyReleased {
-		newCommand = p.command(t, must(filepath.Abs("../..")), newInstance)
-	}
+	newCommand := p.command(t, must(filepath.Abs("../..")), newInstance)
 	t.Parallel()
 
 	was := play(t, oldInstance, oldCommand, scenario)
@@ -52,13 +45,8 @@ func compareOutcomes(t *testing.T, p userProgram, scenario func(*trial)) {
 		}
 		return found
 	}
-	found := expect("only the instance", newInstance, oldCommand)
-	if !p.onlyReleased && !p.needsNewInstance {
-		expect("only the library", oldInstance, newCommand)
-	}
-	if !p.onlyReleased {
-		found = expect("both", newInstance, newCommand)
-	}
+	expect("only the instance", newInstance, oldCommand)
+	found := expect("both", newInstance, newCommand)
 	for _, line := range subtract(intended, found) {
 		t.Errorf("changed.txt names a difference that does not occur: %s", line)
 	}

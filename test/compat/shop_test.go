@@ -3,68 +3,48 @@
 package compat
 
 import (
-	"context"
-	"crypto/rand"
-	"errors"
-	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
-	"testing"
-	"time"
+	"sync"
 
-	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
-	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
-// shopVerb is the argument that makes the test's program a shop.
-const shopVerb = "compat-shop"
+// buildingSales guards the files of the program sales, which the tests share.
+var buildingSales sync.Mutex
 
-// shop delivers one order, and prints its effects and its end. shipping says how the second effect ends: it "works",
-// "fails", is "refused" for good, or "crashes" the program. It can also work after it "cancels" the order.
-func shop(workflow, id, shipping string) {
-	p, err := profiler.Connect(context.Background())
-	if err != nil {
-		fmt.Println("end", err)
-		return
-	}
-	charge := func(_ context.Context, key string) (string, error) {
-		fmt.Println("charge", key)
-		return rand.Text(), nil
-	}
+// salesProgram returns the program sales for the named instance. It has the library of that instance's release, because
+// a library does not work under an earlier instance.
+func (f *fleet) salesProgram(name string) string {
+	f.t.Helper()
+	buildingSales.Lock()
+	defer buildingSales.Unlock()
 
-	err = p.Workflow(workflow).Deliver(context.Background(), id, func(ctx context.Context) error {
-		receipt, err := profiler.Effect(ctx, "charge", "", charge)
-		if err != nil {
-			return err
+	instance := f.programs[name]
+	program := instance + "-sales"
+	if _, err := os.Stat(program); err != nil {
+		source := must(filepath.Abs("../.."))
+		if instance != lab.Binary() {
+			source = releasedSource(f.t)
 		}
-		_, err = profiler.Effect(ctx, "ship", "", func(_ context.Context, key string) (bool, error) {
-			fmt.Println("ship", key)
-			fmt.Println("receipt", receipt)
-			switch shipping {
-			case "fails":
-				return false, errors.New("the carrier is closed")
-			case "refused":
-				return false, profiler.Permanent(errors.New("no such street"))
-			case "crashes":
-				os.Exit(0)
-			case "cancels":
-				operator := adminclient.New(os.Getenv("INTERLOK_HA_SOCKET"))
-				must(operator.CancelMessage(context.Background(), admin.MessageRef{ID: id}, time.Minute))
-			}
-			return true, nil
-		})
-		return err
-	})
-	switch {
-	case err == nil:
-		fmt.Println("end done")
-	case profiler.IsPermanent(err):
-		fmt.Println("end permanent")
-	default:
-		fmt.Println("end", err)
+		lab.Do(f.t, ".", "mv", userProgram{name: "sales"}.build(f.t, source, instance), program)
 	}
+	return program
+}
+
+// runSales runs the program sales with the named instance, and returns what it has printed.
+func (f *fleet) runSales(name string, args ...string) string {
+	f.t.Helper()
+	cmd := exec.CommandContext(f.t.Context(), f.salesProgram(name), args...)
+	cmd.Env = []string{"INTERLOK_HA_SOCKET=" + f.Socket(name)}
+
+	out, err := cmd.Output()
+	if err != nil {
+		f.t.Fatalf("sales %q on %s: %v\n%s", args, name, err, out)
+	}
+	return string(out)
 }
 
 // sale is what a shop has printed. charge and ship are the keys of the effects, and are empty if these have not run.
@@ -73,17 +53,11 @@ type sale struct{ charge, ship, receipt, end string }
 // effects returns the sale without its end.
 func (s sale) effects() sale { return sale{charge: s.charge, ship: s.ship, receipt: s.receipt} }
 
-// deliver runs a shop with the instance at the given socket.
-func deliver(t *testing.T, socket, workflow, id, shipping string) sale {
-	t.Helper()
-	cmd := exec.CommandContext(t.Context(), must(os.Executable()), shopVerb, workflow, id, shipping)
-	cmd.Env = []string{"INTERLOK_HA_SOCKET=" + socket}
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		t.Fatalf("deliver %s of %s: %v\n%s", id, workflow, err, out)
-	}
+// deliver delivers an order under the named instance. The function shop of the program sales explains shipping.
+func (f *fleet) deliver(name, workflow, id, shipping string) sale {
+	f.t.Helper()
 	printed := map[string]string{}
-	for line := range strings.Lines(string(out)) {
+	for line := range strings.Lines(f.runSales(name, "shop", workflow, id, shipping)) {
 		word, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
 		printed[word] = rest
 	}

@@ -35,9 +35,7 @@ type trial struct {
 
 func newTrial(t testing.TB, binary string, command []string) *trial {
 	// A busy machine keeps a lease of 5 s.
-	settings := []string{
-		"failover.quorum=1", "failover.cache.commit=disk", "failover.delay=250ms", "failover.retries=20",
-	}
+	settings := []string{"failover.quorum=1", "failover.delay=250ms", "failover.retries=20"}
 	r := &trial{t: t, cluster: lab.New(t, settings...), binary: binary}
 	r.command = append([]string{"sh", "-c", `cd "$0" && exec "$@" >>printed`, r.cluster.Dir}, command...)
 	r.create("printed")

@@ -14,8 +14,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// Each change of the adapter happens after a crash and after a planned stop. The instance is the release's, so it also
-// has to accept today's reports.
+// Each change of the adapter happens after a crash and after a planned stop. The instance is today's, which serves
+// both libraries.
 func TestConsumersTakeOverAcrossReleases(t *testing.T) {
 	system.Test(t)
 	if !lab.Full() {
@@ -30,7 +30,7 @@ func TestConsumersTakeOverAcrossReleases(t *testing.T) {
 			today := p.build(t, root, "")
 			released := p.build(t, releasedSource(t), "")
 			command := append([]string{today}, startBrokers(t, brokers)...)
-			play(t, releasedProgram(t), command, func(r *trial) { takeTurns(r, today, released) })
+			play(t, lab.Binary(), command, func(r *trial) { takeTurns(r, today, released) })
 		})
 	}
 }

@@ -35,7 +35,7 @@ func TestOrderOfRunsSurvivesUpgradeAndGoingBack(t *testing.T) {
 		}
 		client.CloseIdleConnections()
 
-		f.changeAlone(programs[1])
+		f.restart(programs[1], "a")
 		f.completeBoards("a", want...)
 	}
 }

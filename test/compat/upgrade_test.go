@@ -67,7 +67,7 @@ func TestDeliveriesSurviveGoingBack(t *testing.T) {
 	master := f.master()
 	for i := range orders {
 		o := &orders[i]
-		if o.first = deliver(t, f.Socket(master), o.workflow, o.id, o.shipping); o.first.receipt == "" {
+		if o.first = f.deliver(master, o.workflow, o.id, o.shipping); o.first.receipt == "" {
 			t.Fatalf("%s of %s has not reached its second effect: %+v", o.id, o.workflow, o.first)
 		}
 	}
@@ -87,7 +87,7 @@ func TestDeliveriesSurviveGoingBack(t *testing.T) {
 	// The release continues a message that today's code has begun, and writes its record again.
 	halfDone := orders[1]
 	want := sale{ship: halfDone.first.ship, receipt: halfDone.first.receipt}
-	if got := deliver(t, f.Socket(master), halfDone.workflow, halfDone.id, "fails"); got.effects() != want {
+	if got := f.deliver(master, halfDone.workflow, halfDone.id, "fails"); got.effects() != want {
 		t.Errorf("under the release %s gives %+v, want %+v", halfDone.id, got, want)
 	}
 	f.verify(master)
@@ -101,7 +101,7 @@ func TestDeliveriesSurviveGoingBack(t *testing.T) {
 		if o.want == "ships" {
 			want = sale{ship: o.first.ship, receipt: o.first.receipt, end: "done"}
 		}
-		if got := deliver(t, f.Socket(master), o.workflow, o.id, "works"); got != want {
+		if got := f.deliver(master, o.workflow, o.id, "works"); got != want {
 			t.Errorf("%s of %s gives %+v, want %+v", o.id, o.workflow, got, want)
 		}
 	}
@@ -117,7 +117,7 @@ func TestAmendmentReachesTheRelease(t *testing.T) {
 	f.start(old, "b")
 	f.moveMasterTo("a")
 
-	deliver(t, f.Socket("a"), "orders", "overruled", "cancels")
+	f.deliver("a", "orders", "overruled", "cancels")
 	before := f.entries("a")
 	f.do("a", "acknowledge")
 	amended := f.entries("a")

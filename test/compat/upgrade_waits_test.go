@@ -5,7 +5,6 @@ package compat
 import (
 	"crypto/rand"
 	"encoding/json"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -91,7 +90,7 @@ func (r *trial) endWaits() {
 // The release begins the runs, and today's instance resumes them with changed code. Then either of them finishes.
 func TestWaitsGoOnAcrossReleases(t *testing.T) {
 	released := releasedProgram(t)
-	command := []string{userProgram{name: "waits"}.build(t, must(filepath.Abs("../..")), lab.Binary())}
+	command := []string{userProgram{name: "waits"}.build(t, releasedSource(t), released)}
 	t.Parallel()
 
 	for name, last := range map[string]string{"today finishes": lab.Binary(), "the release finishes": released} {
@@ -118,11 +117,8 @@ func TestWaitsGoOnAcrossReleases(t *testing.T) {
 				return strings.Contains(r.do("messages", "show", "held"), "signal, skipped")
 			})
 
-			r.end(syscall.SIGTERM)
-			if last == released {
-				r.goBack(released)
-			}
-			r.start()
+			r.binary = last
+			r.restart(syscall.SIGTERM)
 			for id, m := range r.wakeWaits(resumed) {
 				if got, want := deadlineOf(m), deadlineOf(resumed[id]); !got.Equal(want) {
 					t.Errorf("the wait of %s ends at %v, want %v", id, got, want)

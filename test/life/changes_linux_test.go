@@ -126,7 +126,7 @@ func (l *life) awaitLoaded(h *host, setting string) {
 // upgradeInMaintenance puts the cluster back to the latest release, and upgrades it during maintenance. The master has
 // to take its role back, unless a fault interferes.
 func (l *life) upgradeInMaintenance(first *host) {
-	l.goBack(first)
+	l.rollOut(*old, first)
 	l.await("back", func() string { return unless(l.master() != nil, "there is no master: %s", l.problems()) })
 	l.order(first, "maintenance", "on")
 	l.pause(l.lease) // a failback may have begun

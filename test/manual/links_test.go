@@ -24,15 +24,14 @@ var (
 // released are the links that the programs and packages of the latest release print. Its users follow them until they
 // have upgraded, so a section that moves leaves an anchor behind.
 const released = `addresses.md#when-an-address-does-not-answer cache.md#memory cache.md#on-disk
-	cache.md#remember-deliveries-for-days command.md#how-it-ends folder.md#run-it-on-servers
-	folder.md#sshfs-and-other-fuse-mounts guarantees.md#the-fence-command guarantees.md#what-a-put-promises
-	kubernetes.md#shards messages.md#a-message-in-doubt messages.md#a-message-that-is-stuck
-	messages.md#a-source-that-cannot-be-read migrating-from-interlok.md#run-an-adapter monitor.md#notifications
-	operating.md#change-a-setting operating.md#change-the-key operating.md#hand-over operating.md#prefer-one-machine
-	operating.md#see-the-state recover.md#other-symptoms recover.md#tokens-went-back
-	reference/hooks.md#the-publish-fence services.md#deployments-and-certbot services.md#timers
-	services.md#while-it-runs setup.md#network-and-firewall setup.md#the-lease setup.md#who-votes upgrade.md witness.md
-	workflows.md#when-a-run-fails`
+	command.md#how-it-ends folder.md#run-it-on-servers guarantees.md#the-fence-command
+	guarantees.md#what-a-put-promises hooks.md install.md kubernetes.md#shards machines.md#clone-or-restore
+	messages.md#a-message-that-is-stuck messages.md#a-source-that-cannot-be-read
+	migrating-from-interlok.md#run-an-adapter monitor.md#notifications operating.md#add-a-quorum-or-a-key
+	operating.md#change-the-key operating.md#see-the-state recover.md#other-symptoms recover.md#tokens-went-back
+	reference/deliver.md reference/hooks.md#the-publish-fence reference/http.md reference/problems.md
+	reference/workflows.md services.md#while-it-runs setup.md#network-and-firewall setup.md#who-votes upgrade.md
+	web.md witness.md workflows.md#when-a-run-fails`
 
 // anchor is the name that GitHub gives to a heading.
 func anchor(heading string) string {

@@ -20,17 +20,16 @@ const (
 // source is a tree of this project. Its methods build a program once, and return the words that run it.
 type source struct {
 	// t is the test that needs the next program.
-	t         *testing.T
-	root      string
-	isRelease bool
+	t    *testing.T
+	root string
 	// dir has the programs, and a copy of the benchmarks' module that requires the packages in root.
 	dir string
 }
 
-func newSource(t *testing.T, root string, isRelease bool) *source {
+func newSource(t *testing.T, root string) *source {
 	root, err := filepath.Abs(root)
 	must(t, err)
-	s := &source{t: t, root: root, isRelease: isRelease, dir: t.TempDir()}
+	s := &source{t: t, root: root, dir: t.TempDir()}
 
 	const core = "github.com/interlok-ha/interlok-ha"
 	lab.Do(t, "..", "cp", "-r", "go.mod", "go.sum", "table", s.dir)
@@ -53,9 +52,6 @@ func (s *source) build(name string, front ...string) string {
 	}
 
 	words := append(front, "go", "build", "-trimpath", "-o", program)
-	if s.isRelease {
-		words = append(words, "-tags=release")
-	}
 	lab.Do(s.t, s.dir, words[0], append(words[1:], "./table/internal/"+name)...)
 	return program
 }
@@ -64,13 +60,7 @@ func (s *source) command() []string { return []string{s.build("ours"), s.instanc
 
 func (s *source) embedded() []string { return []string{s.build("ours"), "ha"} }
 
-func (s *source) woven() []string {
-	weave := []string{s.instance(), "weave"}
-	if s.isRelease { // UPGRADE(0.13.0): Its producers wait for a commit only with this flag.
-		weave = append(weave, "--fence")
-	}
-	return []string{s.build("woven", weave...)}
-}
+func (s *source) woven() []string { return []string{s.build("woven", s.instance(), "weave")} }
 
 func (s *source) python() []string {
 	path := "PYTHONPATH=" + s.root + "/clients/python/src"

@@ -45,10 +45,10 @@ func TestTable(t *testing.T) {
 	}
 	rig.NeedDisk(t)
 
-	current := newSource(t, "../../..", false)
+	current := newSource(t, "../../..")
 	var released *source
 	if *release != "" {
-		released = newSource(t, *release, true)
+		released = newSource(t, *release)
 	}
 
 	var report report

@@ -74,21 +74,21 @@ func (c client) curl(input, want, path string, options ...string) error {
 // steps reports a message with so many producers. Like examples/steps-shell, it sends the end of a step together with
 // the start of the next one.
 func (c client) steps(id string, producers int) error {
-	step := func(kind, name, phase, more string) string {
-		return fmt.Sprintf(`{"id":%q,"kind":%q,"step":%q,"phase":%q%s}`, id, kind, name, phase, more)
+	step := func(kind, name, phase string) string {
+		return fmt.Sprintf(`{"id":%q,"kind":%q,"step":%q,"phase":%q}`, id, kind, name, phase)
 	}
 	report := func(first, second string) error {
 		return c.curl("", "", "/v1/steps", "-H", "Content-Type: application/json", "-d", "["+first+","+second+"]")
 	}
 
-	pending := step("workflow", "scripted", "started", "")
+	pending := step("workflow", "scripted", "started")
 	for range producers {
-		if err := report(pending, step("producer", "send", "started", producerFields)); err != nil {
+		if err := report(pending, step("producer", "send", "started")); err != nil {
 			return err
 		}
-		pending = step("producer", "send", "completed", "")
+		pending = step("producer", "send", "completed")
 	}
-	return report(pending, step("workflow", "scripted", "completed", endFields))
+	return report(pending, step("workflow", "scripted", "completed"))
 }
 
 // get fails unless the answer of a route contains want.

@@ -44,8 +44,8 @@ type library struct {
 func libraryWorks(ctx context.Context, p *profiler.Profiler) map[string]turn.Work {
 	l := &library{
 		ctx:    ctx,
-		orders: p.Workflow("orders", workflowOptions...),
-		files:  p.Workflow("files", workflowOptions...),
+		orders: p.Workflow("orders"),
+		files:  p.Workflow("files"),
 	}
 
 	return map[string]turn.Work{
@@ -58,7 +58,7 @@ func libraryWorks(ctx context.Context, p *profiler.Profiler) map[string]turn.Wor
 		"file":           turn.Consumer(l.consume).Files,
 		"backlog":        turn.Consumer(l.consume).Backlog,
 		"produce":        turn.WithText(l.produce),
-		"kafka":          l.kafka(p.Workflow("records", workflowOptions...)),
+		"kafka":          l.kafka(p.Workflow("records")),
 		"workflow":       turn.Repeated(func(id string, steps int) error { return run(ctx, counts, id, steps) }),
 		"echo":           turn.WithText(func(id, text string) error { return run(ctx, echoes, id, text) }),
 		"fill":           turn.Repeated(l.fill),
@@ -98,7 +98,7 @@ type order struct {
 func (o *order) ID() string { return o.id }
 
 func (l *library) wrapped(p *profiler.Profiler) func(id string, parcels int) error {
-	send := profiler.Wrap(p.Producer("send", producerOptions...), func(_ context.Context, o *order) error {
+	send := profiler.Wrap(p.Producer("send"), func(_ context.Context, o *order) error {
 		o.shipped++
 		return nil
 	})
@@ -111,7 +111,7 @@ func (l *library) wrapped(p *profiler.Profiler) func(id string, parcels int) err
 
 	return func(id string, parcels int) error {
 		o := &order{id: id, parcels: parcels}
-		err := committed(l.ctx, func(ctx context.Context) error { return handle(ctx, o) })
+		err := handle(l.ctx, o)
 		return turn.Want("shipments", o.shipped, parcels, err)
 	}
 }
@@ -141,7 +141,7 @@ func (l *library) each(id string, parts int) error {
 // middleware returns an operation whose handler has one effect, and echoes the body. It crosses no network.
 func (l *library) middleware(p *profiler.Profiler) func(id, body string) error {
 	options := httphook.Options{Caller: func(*http.Request) string { return "north" }}
-	once := httphook.Middleware(p.Workflow("requests", workflowOptions...), options)
+	once := httphook.Middleware(p.Workflow("requests"), options)
 	handler := once(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := shipOnce(r.Context()); err != nil {
 			http.Error(w, err.Error(), http.StatusBadGateway)
@@ -169,7 +169,8 @@ func (l *library) consume(dir string, count int, read func(io.Reader) error) err
 	ctx, stop := context.WithCancel(l.ctx)
 	defer stop()
 	handled := 0
-	err := folder.Consume(ctx, l.files, folderOptions(dir), func(ctx context.Context, file *os.File) error {
+	options := folder.Options{Dir: dir, Renamed: true}
+	err := folder.Consume(ctx, l.files, options, func(ctx context.Context, file *os.File) error {
 		if filepath.Base(file.Name()) == last {
 			stop()
 			return nil

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"time"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/httphook"
@@ -29,7 +28,6 @@ func main() {
 		}
 	})
 	account := func(r *http.Request) string { return r.Header.Get("Account") }
-	workflow := p.Workflow("orders", profiler.Graceful(), profiler.Remember(24*time.Hour))
-	once := httphook.Middleware(workflow, httphook.Options{Caller: account})
+	once := httphook.Middleware(p.Workflow("orders"), httphook.Options{Caller: account})
 	world.Serve(once(http.DefaultServeMux))
 }

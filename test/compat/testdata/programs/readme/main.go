@@ -20,7 +20,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	orders := p.Workflow("orders", profiler.Graceful(), profiler.Remember(72*time.Hour))
+	orders := p.Workflow("orders")
 	check = p.Service("check")
 	fmt.Println("ready")
 	// Errors are no outcomes, because it depends on chance whether the program outlives its instance.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/interlok-ha/interlok-ha/profiler"
+	_ "github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/compat/testdata/programs/world"
 )
 
@@ -30,9 +30,6 @@ func send(_ context.Context, to Customer, parcel string) error {
 }
 
 func main() {
-	plugins := world.Must(profiler.Open("failover", profiler.PluginConfig{}))
-	p := world.Must(profiler.New(profiler.Config{Plugins: plugins}))
-	go p.Run(context.Background())
 	http.HandleFunc("/orders/{id}/{buyer}", func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, handle(r.Context(), Order{r.PathValue("id"), Customer{r.PathValue("buyer")}}))
 	})

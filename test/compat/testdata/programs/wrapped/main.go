@@ -63,9 +63,7 @@ func asWorkflow(workflow *profiler.Step, handle func(context.Context, *http.Requ
 }
 
 func main() {
-	plugins := world.Must(profiler.Open("failover", profiler.PluginConfig{}))
-	p := world.Must(profiler.New(profiler.Config{Plugins: plugins}))
-	go p.Run(context.Background())
+	p := world.Must(profiler.Connect(context.Background()))
 	store, mail = p.Producer("store", profiler.Fence()), p.Producer("mail", profiler.Fence())
 	orders := p.Workflow("orders", profiler.Once())
 	http.HandleFunc("/invoices", asWorkflow(orders, bill))
