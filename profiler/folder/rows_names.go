@@ -2,7 +2,9 @@ package folder
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -18,20 +20,21 @@ var (
 
 // checkNotRepeated returns an error if a record is a header, and not a row.
 func (h *header) checkNotRepeated(r *record) error {
-	count, hasWord := h.known.countIn(r.fields)
-	if count > 0 && h.isSameAs(r) {
+	if h.isSameAs(r) {
 		return errSameHeader
 	}
 
-	// The header of another file may have other separators, or lack the line end before its byte order mark.
-	isUnsplit := len(r.fields) <= 1 && len(h.names) > 1
-	isAppended := len(r.fields) > len(h.names) && bytes.Contains(r.text, []byte(byteOrderMark))
-	if isUnsplit || isAppended {
-		count, hasWord = h.known.countIn(cellsOf(r.text))
+	// The header of another file may lack the line end before its byte order mark, or have other separators.
+	cells := r.fields
+	if len(r.fields) > len(h.names) {
+		if _, appended, hasMark := bytes.Cut(r.text, []byte(byteOrderMark)); hasMark {
+			cells = cellsOf(appended)
+		}
+	} else if len(r.fields) <= 1 && len(h.names) > 1 {
+		cells = cellsOf(r.text)
 	}
 
-	// Columns may be named by numbers, which are ordinary values too.
-	if count >= 2 && hasWord {
+	if h.known.isHeader(cells) {
 		return errOtherHeader
 	}
 	return nil
@@ -46,6 +49,11 @@ func cellsOf(text []byte) []string {
 // isSameAs reports whether a record has the names of the header in their places. A single name could as well be a
 // value, so it needs a byte order mark before it.
 func (h *header) isSameAs(r *record) bool {
+	// Nearly all rows end here, which spares them the folding of their first field.
+	if h.names[0] != "" && h.known.find(fieldAt(r.fields, 0)) == "" {
+		return false
+	}
+
 	for i := range max(len(h.names), len(r.fields)) {
 		if foldName(fieldAt(r.fields, i)) != fieldAt(h.names, i) {
 			return false
@@ -86,21 +94,44 @@ func newNameSet(names []string) *nameSet {
 
 func lengthBit(name string) uint64 { return 1 << (uint(len(name)) % 64) }
 
-// countIn returns how many of the cells are names of the set, and whether one of those has a letter.
-func (s *nameSet) countIn(cells []string) (count int, hasWord bool) {
+// isHeader reports whether the cells have at least two different names of the set, and no other cell is a number.
+// Columns may be named by numbers, which are ordinary values too, so one of the names has to have a letter.
+func (s *nameSet) isHeader(cells []string) bool {
+	var first string
+	var hasTwo, hasWord bool
 	for _, cell := range cells {
-		if cell == "" || !s.mayBegin[cell[0]] {
-			continue
-		}
-
-		name := trimName(cell)
-		mayBeName := name != "" && s.lengths[name[0]]&lengthBit(name) != 0
-		if mayBeName && s.names[foldName(name)] {
-			count++
+		if name := s.find(cell); name != "" {
+			first = cmp.Or(first, name)
+			hasTwo = hasTwo || name != first
 			hasWord = hasWord || strings.ContainsFunc(name, unicode.IsLetter)
 		}
 	}
-	return count, hasWord
+
+	isValue := func(cell string) bool { return isNumber(cell) && s.find(cell) == "" }
+	return hasTwo && hasWord && !slices.ContainsFunc(cells, isValue)
+}
+
+// find returns the name of the set that a cell has, or "".
+func (s *nameSet) find(cell string) string {
+	if cell == "" || !s.mayBegin[cell[0]] {
+		return ""
+	}
+
+	name := trimName(cell)
+	if name == "" || s.lengths[name[0]]&lengthBit(name) == 0 {
+		return ""
+	}
+
+	name = foldName(name)
+	if !s.names[name] {
+		return ""
+	}
+	return name
+}
+
+// isNumber reports whether a cell has a digit and no letter, as "-1.234,50 €" and "02.03.2026" have.
+func isNumber(cell string) bool {
+	return strings.ContainsFunc(cell, unicode.IsDigit) && !strings.ContainsFunc(cell, unicode.IsLetter)
 }
 
 // foldName returns the same text for names that differ only in their letter case, or in what [trimName] removes. Some

@@ -27,7 +27,10 @@ func TestSecondHeaderIsNoRow(t *testing.T) {
 			{"one name is a value", first + "item,5,old\n", []string{"cup|4", "item|5"}},
 			{"empty names are none", "item,price,,\nitem,5,,\n", []string{"item|5"}},
 			{"numbers are values", "item,price,1,2\ncup,4,2,1\n", []string{"cup|4"}},
-			{"numbers beside a name", "item,price,1,2\nitem,1,2,3\n", []string{"line 2: a second header"}},
+			{"numbers that are names", "item,price,1,2\nitem,1,2,x\n", []string{"line 2: a second header"}},
+			{"one name twice", first + "Item,item,old\npot,5,\n", []string{"cup|4", "Item|item", "pot|5"}},
+			{"names beside a number", first + "Note,\"-2,50 €\",Item\n", []string{"cup|4", "Note|-2,50 €"}},
+			{"a new name with a digit", first + "item,price,Option 1\npot,5,\n", ended},
 		})
 	}
 }

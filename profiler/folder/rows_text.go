@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"slices"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding"
@@ -28,14 +29,15 @@ var (
 type fileText struct {
 	*bufio.Reader
 	declared declaredDecoder
+	// source is the file under a declared encoding other than UTF-8, and otherwise nil.
+	source *judgedFile
 }
 
 // declaredDecoder decodes the files that have no byte order mark.
 type declaredDecoder struct {
 	transform.Transformer
-	// encoder is nil for UTF-8, and isUsed says that the file has no byte order mark.
-	encoder *encoding.Encoder
-	isUsed  bool
+	// isUsed says that the file has no byte order mark.
+	isUsed bool
 }
 
 func (d *declaredDecoder) Transform(dst, src []byte, atEOF bool) (written, read int, _ error) {
@@ -47,7 +49,9 @@ func newFileText(r io.Reader, declared encoding.Encoding) *fileText {
 	// UTF-8 stays as it is, because its decoder would replace the invalid bytes for which a row has to be rejected.
 	t := &fileText{declared: declaredDecoder{Transformer: transform.Nop}}
 	if declared != nil && declared != unicode.UTF8 && declared != unicode.UTF8BOM {
-		t.declared = declaredDecoder{Transformer: declared.NewDecoder(), encoder: declared.NewEncoder()}
+		t.declared.Transformer = declared.NewDecoder()
+		t.source = &judgedFile{rest: r}
+		r = t.source
 	}
 
 	decoded := transform.NewReader(r, unicode.BOMOverride(&t.declared))
@@ -56,7 +60,7 @@ func newFileText(r io.Reader, declared encoding.Encoding) *fileText {
 }
 
 // isConverted reports whether the text comes from a declared encoding other than UTF-8.
-func (t *fileText) isConverted() bool { return t.declared.isUsed && t.declared.encoder != nil }
+func (t *fileText) isConverted() bool { return t.declared.isUsed && t.source != nil }
 
 // checkEncoding returns an error if the bytes behind some lines of the text contradict the file's encoding.
 func (t *fileText) checkEncoding(lines []byte) error {
@@ -65,20 +69,63 @@ func (t *fileText) checkEncoding(lines []byte) error {
 		return errNotUTF8
 	case !t.isConverted() || isASCII(lines):
 		return nil
+	case t.source.isUTF8: // Most encodings accept nearly all bytes, and would turn the UTF-8 of "ü" into "Ã¼".
+		return errIsUTF8
 	case bytes.Contains(lines, []byte(string(utf8.RuneError))): // A decoder writes this for the bytes that it lacks.
 		return errNotDeclared
+	default:
+		return nil
 	}
-
-	// Most encodings accept nearly all bytes, and would turn the UTF-8 of "ü" into "Ã¼".
-	original, err := t.declared.encoder.Bytes(lines)
-	if err == nil && utf8.Valid(original) && !isASCII(original) {
-		return errIsUTF8
-	}
-	return nil
 }
 
-func isASCII(text []byte) bool {
-	return !bytes.ContainsFunc(text, func(char rune) bool { return char >= utf8.RuneSelf })
+func isASCII(text []byte) bool { return !bytes.ContainsFunc(text, isBeyondASCII) }
+
+func isBeyondASCII(char rune) bool { return char >= utf8.RuneSelf }
+
+// sampleSize is the number of bytes by which a file is judged. The bytes of a single row can be valid UTF-8 by chance.
+const sampleSize = 64 << 10
+
+// judgedFile passes the bytes of a file on. Before it returns the first one beyond ASCII, it reads ahead to find out
+// whether the file is UTF-8.
+type judgedFile struct {
+	rest             io.Reader
+	isJudged, isUTF8 bool
+}
+
+func (f *judgedFile) Read(b []byte) (int, error) {
+	size, err := f.rest.Read(b)
+	if f.isJudged {
+		return size, err
+	}
+	start := bytes.IndexFunc(b[:size], isBeyondASCII)
+	if start < 0 {
+		return size, err
+	}
+
+	var ahead []byte
+	if err == nil {
+		ahead, err = io.ReadAll(io.LimitReader(f.rest, int64(sampleSize-(size-start))))
+	}
+	if err != nil && err != io.EOF { //nolint:errorlint // A wrapped io.EOF is an error of the file.
+		return start, err
+	}
+
+	f.isJudged = true
+	f.isUTF8 = isUTF8Sample(slices.Concat(b[start:size], ahead))
+	f.rest = io.MultiReader(bytes.NewReader(ahead), f.rest)
+	return size, nil
+}
+
+// isUTF8Sample reports whether a sample is UTF-8. A full one may end inside a character.
+func isUTF8Sample(sample []byte) bool {
+	for rest := sample; len(rest) > 0; {
+		char, size := utf8.DecodeRune(rest)
+		if char == utf8.RuneError && size == 1 {
+			return len(sample) >= sampleSize && !utf8.FullRune(rest)
+		}
+		rest = rest[size:]
+	}
+	return true
 }
 
 // lineEnds turns CR and CR LF into LF. It also does so with CR CR LF, which is what becomes of CR LF when a Windows

@@ -1,6 +1,7 @@
 package folder
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -10,6 +11,8 @@ import (
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/japanese"
 	"golang.org/x/text/encoding/unicode"
+
+	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
 func TestRowsAreReadInTheDeclaredEncodingOrRejected(t *testing.T) {
@@ -37,6 +40,40 @@ func TestRowsAreReadInTheDeclaredEncodingOrRejected(t *testing.T) {
 	checkRowsCases(t, Format{Encoding: unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)}, []rowsCase{
 		{"UTF-16 without a mark", marked[2:], []string{"Müller|4"}},
 	})
+}
+
+func TestWholeFileDecidesWhetherItIsUTF8(t *testing.T) {
+	const (
+		head = "item,price\n"
+		// The bytes of "ÓŻ" in Windows-1250 are valid UTF-8.
+		rose, bread = "R\xd3\xafA,4\n", "\xbfytni,5\n"
+		isUTF8      = "the row is UTF-8"
+	)
+	blankLines := func(size int) string { return strings.Repeat("\n", size) }
+
+	checkRowsCases(t, Format{Encoding: charmap.Windows1250}, []rowsCase{
+		{"a later row", head + rose + bread, []string{"RÓŻA|4", "żytni|5"}},
+		{"an earlier row", head + bread + blankLines(sampleSize) + rose, []string{"żytni|5", "RÓŻA|4"}},
+		{"after much ASCII", head + blankLines(2*sampleSize) + rose + bread, []string{"RÓŻA|4", "żytni|5"}},
+		{"the sample's last row", head + rose + blankLines(sampleSize-7) + bread, []string{"RÓŻA|4", "żytni|5"}},
+		{"the file's last byte", head + rose + "cup,\xd3", []string{"RÓŻA|4", "cup|Ó"}},
+		{"a cut character", head + "ż,4\n" + blankLines(sampleSize-6) + "ż,5\n", []string{
+			"line 2: " + isUTF8, fmt.Sprintf("line %d: %s", sampleSize-3, isUTF8),
+		}},
+	})
+}
+
+func TestErrorInTheSampleIsNotPermanent(t *testing.T) {
+	broken := errors.New("the disk is broken")
+	file := io.MultiReader(strings.NewReader("item\nR\xd3\xafA\n"), iotest.ErrReader(broken))
+
+	var got []error
+	for _, err := range (Format{Encoding: charmap.Windows1250}).Rows(file, "item") {
+		got = append(got, err)
+	}
+	if len(got) != 1 || !errors.Is(got[0], broken) || profiler.IsPermanent(got[0]) {
+		t.Errorf("errors = %v, want only the ordinary error of the file", got)
+	}
 }
 
 func TestHeaderInAnotherEncoding(t *testing.T) {
