@@ -1,6 +1,8 @@
 package instance
 
 import (
+	"maps"
+
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 )
@@ -16,10 +18,17 @@ func (n *Node) ownFailedStart() peerinfo.FailedStart {
 	return n.history.FailedStart()
 }
 
+// reportsWithOwn returns the recent reports of the peers, and one for this instance that has only its failed start.
+func (n *Node) reportsWithOwn() map[heartbeat.InstanceID]peerinfo.Report {
+	all := map[heartbeat.InstanceID]peerinfo.Report{n.id: {FailedStart: n.ownFailedStart()}}
+	maps.Copy(all, n.peerReports.Reports())
+	return all
+}
+
 // failedStarts returns what this instance and each peer report.
 func (n *Node) failedStarts() map[heartbeat.InstanceID]peerinfo.FailedStart {
-	all := map[heartbeat.InstanceID]peerinfo.FailedStart{n.id: n.ownFailedStart()}
-	for id, report := range n.peerReports.Reports() {
+	all := map[heartbeat.InstanceID]peerinfo.FailedStart{}
+	for id, report := range n.reportsWithOwn() {
 		all[id] = report.FailedStart
 	}
 	return all

@@ -60,6 +60,8 @@ func (n *Node) ownMasterReport() *peerinfo.MasterReport {
 		Advice:    n.workAdvice(),
 		Slaves:    n.caches.Stats().Slaves,
 		Consumers: n.ledger.Consumers(),
+
+		HealthError: n.healthError(),
 	}
 	if lasting := n.lastingProblems.Load(); lasting != nil {
 		r.Problems = slices.DeleteFunc(slices.Clone(*lasting), func(p admin.Finding) bool {

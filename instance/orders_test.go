@@ -46,6 +46,7 @@ var (
 		AcknowledgeMessages(context.Context, []string) ([]string, string, error)
 		CancelSwitchover(context.Context) error
 		DrainBy(context.Context, bool, time.Time) error
+		WatchSwitchover() func(context.Context, string) error
 		adminserver.Forgetter
 		adminserver.Historian
 		adminserver.Waiter

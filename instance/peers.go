@@ -61,6 +61,10 @@ func askPeerAt(ctx context.Context, c *cache.Cache, at netip.AddrPort) peerinfo.
 
 // askWorksFor requests from a master for how long its service has worked without a restart.
 func (n *Node) askWorksFor(ctx context.Context, master election.PeerView) (_ time.Duration, isKnown bool) {
+	if master.ID == n.id {
+		return n.history.WorksFor(), true
+	}
+
 	a := askPeerAt(ctx, n.cache, master.Cache)
 	if a.ID != master.ID.String() {
 		return 0, false

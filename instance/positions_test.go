@@ -79,10 +79,10 @@ func TestRunPositions(t *testing.T) {
 		t.Errorf("the first member is %+v, want a at 127.0.0.1", own)
 	}
 
-	if _, err := client.Switchover(ctx, "c", 0); admin.KindOf(err) != admin.KindUnknown {
+	if _, err := client.HandOver(ctx, "c", 0); admin.KindOf(err) != admin.KindUnknown {
 		t.Errorf("switchover to c = %v, want an error about an unknown instance", err)
 	}
-	if _, err := client.Switchover(ctx, "b", 0); err != nil {
+	if _, err := client.HandOver(ctx, "b", 0); err != nil {
 		t.Fatal(err)
 	}
 	next := expect(t, "b's mastership", b.masters)

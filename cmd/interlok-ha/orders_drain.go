@@ -90,13 +90,10 @@ func isTooLateToCallOff(s admin.Status) bool {
 // describeServiceWait says how far the service is on the successor of the drained instance with the status s. It
 // returns "" before that instance has handed over.
 func describeServiceWait(s admin.Status) string {
-	switch {
-	case s.Instance.State != admin.StateDrained || s.Service == nil:
+	if s.Instance.State != admin.StateDrained || s.Service == nil {
 		return ""
-	case s.Service.State == admin.ServiceWorks:
-		return "the service works on " + s.Service.Instance + "; checking that it keeps working"
 	}
-	return "waiting for the service: " + s.Service.Why
+	return describeService(*s.Service)
 }
 
 // quorumNeedsOwnVote reports whether the cluster would lose its quorum if the instance with the status s were stopped.

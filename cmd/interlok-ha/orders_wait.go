@@ -41,6 +41,17 @@ func describeWait(s admin.Status) string {
 	return advice.Text
 }
 
+// describeService says how far the service is on the successor of a handover.
+func describeService(s admin.Service) string {
+	switch {
+	case s.State == admin.ServiceWorks:
+		return "the service works on " + s.Instance + "; checking that it keeps working"
+	case s.HealthError != "":
+		return "waiting for the service, whose health check fails: " + s.HealthError
+	}
+	return "waiting for the service: " + s.Why
+}
+
 // explainWait watches the status until stop is called, and prints one line if the master waits for the job of a timer
 // or for a successor. c may be nil.
 func (a *app) explainWait(ctx context.Context, c *adminclient.Client) (stop func()) {

@@ -248,7 +248,7 @@ func (c *Cluster) Slaves() []*Instance {
 	return slices.DeleteFunc(c.Instances(), func(i *Instance) bool { return i == master })
 }
 
-// HandOver makes the master hand over, as the command `interlok-ha switchover` does, and returns the new master. The
+// HandOver makes the master hand over, as `interlok-ha switchover --no-wait` does, and returns the new master. The
 // old one stays in the cluster as a slave.
 func (c *Cluster) HandOver() *Instance {
 	c.t.Helper()
@@ -256,7 +256,7 @@ func (c *Cluster) HandOver() *Instance {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	for {
-		_, err := adminclient.New(old.socket).Switchover(ctx, "", 0)
+		_, err := adminclient.New(old.socket).HandOver(ctx, "", 0)
 		if next := c.Master(); next != old { // after a timeout of the order, Master waits for the running jobs
 			return next
 		}

@@ -68,9 +68,9 @@ type Imported struct {
 // CancelHandoverPath is the route that calls off a handover.
 const CancelHandoverPath = "/v1/switchover/cancel"
 
-// The instance answers the drain of a master only when the service works on its successor. The query parameter
-// serviceWaitMs limits that wait, so that a caller with a deadline receives the reason for a failure. With 0 the
-// instance does not wait.
+// The instance answers a switchover, and the drain of a master, only when the service works on the successor. The query
+// parameter serviceWaitMs limits that wait, so that a caller with a deadline receives the reason for a failure. With 0
+// the instance does not wait.
 
 // LongestServiceWait applies if the caller has no deadline. It is longer than any wait that the instance permits.
 const LongestServiceWait = 24 * time.Hour

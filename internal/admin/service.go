@@ -19,6 +19,9 @@ type Service struct {
 	OrEarlier bool `json:"orEarlier,omitempty"`
 	// Why explains why the service is down, or why its state is unknown.
 	Why string `json:"why,omitempty"`
+	// HealthError is the error of the master's last health check, while the service is down. On a slave it can be
+	// some seconds old.
+	HealthError string `json:"healthError,omitempty"`
 	// Successor names the instance that is elected, but has to copy the cache before it starts the service.
 	Successor string `json:"successor,omitempty"`
 	// FailingSince is set on a master whose health check fails, but not yet often enough to change State.

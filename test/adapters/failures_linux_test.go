@@ -156,7 +156,7 @@ func (s *shop) switchover() {
 	before, terms := s.carrier.received(), s.cluster.Promotions()
 	s.underLoad(func() {
 		s.awaitOrders()
-		s.cluster.Do("switchover", "--socket", s.cluster.Socket(s.cluster.Settled(patience).Name))
+		s.cluster.Do("switchover", "--no-wait", "--socket", s.cluster.Socket(s.cluster.Settled(patience).Name))
 		s.awaitOrders()
 	})
 	onlyPlanned := s.cluster.Promotions() == terms+1 // a busy machine can cause a takeover

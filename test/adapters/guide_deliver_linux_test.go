@@ -51,7 +51,7 @@ func throughTakeovers(t *testing.T, service source, round func(n int)) {
 	s.awaitGreen()
 	round(0)
 
-	s.cluster.Do("switchover", "--socket", s.cluster.Socket(s.cluster.Settled(patience).Name))
+	s.cluster.Do("switchover", "--no-wait", "--socket", s.cluster.Socket(s.cluster.Settled(patience).Name))
 	round(1)
 
 	s.awaitGreen()

@@ -105,6 +105,6 @@ func (s *shop) switchOverBesideSlowEffect(publish func()) {
 	s.carrier.mu.Unlock()
 	publish()
 	lab.Wait(s.t, "the slow effect", patience, func() bool { return len(s.carrier.received()) > before })
-	s.cluster.Do("switchover", "--socket", s.cluster.Socket(s.cluster.Settled(patience).Name))
+	s.cluster.Do("switchover", "--no-wait", "--socket", s.cluster.Socket(s.cluster.Settled(patience).Name))
 	lab.Wait(s.t, "all orders", patience, func() bool { return len(s.carrier.received()) == before+10 })
 }

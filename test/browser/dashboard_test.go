@@ -106,7 +106,7 @@ func look(t *testing.T, design, urlA, urlB string) {
 
 	pageA.write("token", token)
 	pageA.confirm("switchover")
-	see(pageA, "answer", "Handed over.")
+	see(pageA, "answer", "Handed over to ")
 	see(pageA, "role", "slave")
 	see(pageB, "role", "master")
 	see(pageA, "events", "demoted")

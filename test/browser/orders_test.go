@@ -51,7 +51,7 @@ func TestOrdersNameTheirInstanceAndAFailedStart(t *testing.T) {
 		new MutationObserver(() => cards.add(at("instances").querySelector("p").textContent))
 			.observe(at("instances"), { subtree: true, childList: true, characterData: true })`)
 	p.confirm("switchover")
-	p.see("answer", "The service did not start on b. a is master.")
+	p.see("answer", "the service has failed to start on b")
 	p.see("instances", "runs the service")
 	p.picture("failed start")
 

@@ -25,7 +25,7 @@ func TestMixedClusterCommitsUnderEitherMaster(t *testing.T) {
 	f.awaitSync()
 	for round, name := range []string{"a", "b", "a"} {
 		if master := f.master(); master != name {
-			f.do(master, "switchover", "--to", name)
+			f.handOver(master, name)
 		}
 		f.awaitSync()
 		f.do(name, "cache", "put", fmt.Sprint("key-", round), "value")

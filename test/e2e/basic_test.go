@@ -57,7 +57,7 @@ func checkSwitchover(t *testing.T, c *lab.Cluster, from, to *lab.Instance) {
 	before := len(c.Spans())
 	promoted := to.Promotions()
 	called := time.Now()
-	out := c.Do("switchover", "--instance", from.Name, "--to", to.Name)
+	out := c.Do("switchover", "--no-wait", "--instance", from.Name, "--to", to.Name)
 	answered := time.Since(called)
 	if want := to.Name + " is master\n"; out != want {
 		t.Errorf("switchover said %q, want %q", out, want)
@@ -96,7 +96,7 @@ func TestSwitchover(t *testing.T) {
 		refused(t, c.CLI("switchover", "--instance", m.Name, "--to", "nobody"), "nobody")
 	})
 	t.Run("asked of a slave without a key", func(t *testing.T) {
-		a := c.CLI("switchover", "--instance", slave.Name)
+		a := c.CLI("switchover", "--no-wait", "--instance", slave.Name)
 		refused(t, a, "master is "+m.Name+" on 127.0.0.1:")
 		if !strings.Contains(a.Stderr, ": run it there") {
 			t.Errorf("stderr %q", a.Stderr)
@@ -120,7 +120,7 @@ func TestSwitchoverAskedOfASlave(t *testing.T) {
 	c.WaitSpans(1)
 	others := c.Others(m)
 	c.Hears(others[1], m)
-	c.Do("switchover", "--instance", others[0].Name, "--to", others[1].Name)
+	c.Do("switchover", "--no-wait", "--instance", others[0].Name, "--to", others[1].Name)
 	if now := c.Settled(soon); now != others[1] {
 		t.Errorf("%s is master, want %s", now.Name, others[1].Name)
 	}

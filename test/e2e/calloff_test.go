@@ -101,9 +101,4 @@ func TestSwitchoverOnATerminal(t *testing.T) {
 	}
 	b.WaitState(admin.StateMaster, soon)
 	c.Settled(soon)
-
-	_, shown = onTerminal(t, "switchover", "--socket", c.Socket("b"))
-	if got := shown(); !strings.Contains(got, "the service is starting") {
-		t.Errorf("switchover prints %q, want that the service is starting", got)
-	}
 }

@@ -69,7 +69,7 @@ func TestFailingCommand(t *testing.T) {
 	// Let a be the first master, whoever won.
 	if m := c.Settled(soon); m == b {
 		c.Hears(a, b)
-		c.Do("switchover", "--instance", "b", "--to", "a")
+		c.Do("switchover", "--no-wait", "--instance", "b", "--to", "a")
 	}
 	lab.Wait(t, "a resigns and b takes over", soon, func() bool {
 		s, err := b.Status()
@@ -91,7 +91,7 @@ func TestFailingCommand(t *testing.T) {
 	refused(t, c.CLI("switchover", "--instance", "b", "--to", "a"), "a may not become master")
 	// After the window it may be chosen again.
 	lab.Wait(t, "a may become master again", soon, func() bool {
-		return c.CLI("switchover", "--instance", "b", "--to", "a").Code == 0
+		return c.CLI("switchover", "--no-wait", "--instance", "b", "--to", "a").Code == 0
 	})
 	if d := time.Since(resigned); d < 3*time.Second {
 		t.Errorf("a became master again %v after it resigned, before the window of 3 s was over", d)
@@ -143,7 +143,7 @@ func TestUnhealthyMaster(t *testing.T) {
 		t.Fatal(err)
 	}
 	lab.Wait(t, "the healthy one may become master again", soon, func() bool {
-		return c.CLI("switchover", "--instance", other.Name, "--to", m.Name).Code == 0
+		return c.CLI("switchover", "--no-wait", "--instance", other.Name, "--to", m.Name).Code == 0
 	})
 	c.WaitSpans(3)
 	c.NoOverlap()
@@ -223,7 +223,7 @@ func TestDeafCommand(t *testing.T) {
 	other := c.Others(m)[0]
 	c.WaitSpans(3)
 	c.Hears(other, m)
-	c.Do("switchover", "--instance", m.Name)
+	c.Do("switchover", "--no-wait", "--instance", m.Name)
 	c.WaitSpans(6)
 	if now := c.Settled(soon); now != other {
 		t.Errorf("%s is master, want %s", now.Name, other.Name)

@@ -28,7 +28,7 @@ func TestFence(t *testing.T) {
 	}
 	m := c.Settled(soon)
 	c.WaitSpans(1)
-	c.Do("switchover", "--instance", m.Name)
+	c.Do("switchover", "--no-wait", "--instance", m.Name)
 	m = c.Settled(soon)
 	c.WaitSpans(2)
 	m.KillHard()
@@ -53,7 +53,7 @@ func TestFence(t *testing.T) {
 	failsTwice()
 	// Neither a hand-over nor a restart of the waiting master skips the fence.
 	waiting := c.Settled(soon, c.Others(m)...)
-	c.Do("switchover", "--instance", waiting.Name)
+	c.Do("switchover", "--no-wait", "--instance", waiting.Name)
 	failsTwice()
 	for _, i := range c.Others(m) {
 		i.KillHard()

@@ -40,7 +40,7 @@ func TestHistory(t *testing.T) {
 		fail, mend func()
 	}{
 		{admin.CauseCrash, func() { m.KillHard() }, func() { start(m.Name) }},
-		{"switchover", func() { c.Do("switchover", "--instance", m.Name) }, func() {}},
+		{"switchover", func() { c.Do("switchover", "--no-wait", "--instance", m.Name) }, func() {}},
 		{"stop", func() { m.Signal(syscall.SIGTERM); m.Exit(soon) }, func() { start(m.Name) }},
 		{admin.CauseSilence, func() { m.Signal(syscall.SIGSTOP) }, func() {
 			m.Signal(syscall.SIGCONT)

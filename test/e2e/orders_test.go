@@ -82,7 +82,7 @@ func TestPlannedChanges(t *testing.T) {
 	c.Hears(other, m)
 	began := time.Now()
 	for range count(3, 20) {
-		c.Do("switchover", "--instance", m.Name, "--to", other.Name)
+		c.Do("switchover", "--no-wait", "--instance", m.Name, "--to", other.Name)
 		c.Do("drain", "--instance", m.Name)
 		c.Do("resume", "--instance", m.Name)
 		other.Drain()
@@ -272,13 +272,13 @@ func TestEvents(t *testing.T) {
 	if first.Type != admin.EventState || first.State != admin.StateSlave || first.Master != m.Name || first.Epoch != m.MustStatus().Instance.Epoch || first.Instance != slave.Name {
 		t.Errorf("the first event is %+v, want the present state", first)
 	}
-	c.Do("switchover", "--instance", m.Name, "--to", slave.Name)
+	c.Do("switchover", "--no-wait", "--instance", m.Name, "--to", slave.Name)
 	// The election and the command report from goroutines of their own, so these two come in any order.
 	for !slices.Contains(seen, admin.EventPromoted) || !slices.Contains(seen, admin.EventWorkloadStarted) {
 		next()
 	}
 	c.Hears(m, slave)
-	c.Do("switchover", "--instance", slave.Name, "--to", m.Name)
+	c.Do("switchover", "--no-wait", "--instance", slave.Name, "--to", m.Name)
 	e := next()
 	for ; e.Type != admin.EventDemoted; e = next() {
 	}

@@ -166,7 +166,8 @@ func TestPositionsOrders(t *testing.T) {
 	}
 
 	byName := map[string]*lab.Instance{addr(0): all[0], addr(1): all[1], addr(2): all[2]}
-	if out := c.Do("switchover", "--to", next[0].Name, "--instance", "a"); !strings.Contains(out, next[0].Name+" is master") {
+	out := c.Do("switchover", "--no-wait", "--to", next[0].Name, "--instance", "a")
+	if !strings.Contains(out, next[0].Name+" is master") {
 		t.Errorf("switchover says %q", out)
 	}
 	heir := byName[next[0].Name]
@@ -185,7 +186,8 @@ func TestPositionsOrders(t *testing.T) {
 	// By the id, as a UUID.
 	to := heir.MustStatus().PromotionOrder[0]
 	id := to.ID
-	c.Do("switchover", "--to", strings.Join([]string{id[:8], id[8:12], id[12:16], id[16:20], id[20:]}, "-"), "--instance", heir.Name)
+	c.Do("switchover", "--no-wait", "--instance", heir.Name,
+		"--to", strings.Join([]string{id[:8], id[8:12], id[12:16], id[16:20], id[20:]}, "-"))
 	second := byName[to.Name]
 	if second == nil { // the name of the one that was asked
 		t.Fatalf("no instance is %q", to.Name)
@@ -234,7 +236,7 @@ func TestPositionsCache(t *testing.T) {
 			}
 		}
 		if round == 1 { // planned this time
-			c.Do("switchover", "--instance", m.Name)
+			c.Do("switchover", "--no-wait", "--instance", m.Name)
 			continue
 		}
 		m.KillHard()
@@ -388,7 +390,7 @@ func TestPositionsInClaims(t *testing.T) {
 			if freeze {
 				master.Signal(syscall.SIGSTOP)
 			} else {
-				c.Do("switchover", "--instance", master.Name)
+				c.Do("switchover", "--no-wait", "--instance", master.Name)
 				c.Do("drain", "--instance", master.Name)
 			}
 			next := want[0]

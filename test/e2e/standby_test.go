@@ -89,7 +89,7 @@ func TestWarmStandbyNeverTwo(t *testing.T) {
 			c.Settled(20*time.Second, c.Others(m)...)
 			m.Signal(syscall.SIGCONT)
 		case "switchover":
-			c.CLI("switchover", "--instance", m.Name) // it may be refused, as long as no slave is ready
+			c.CLI("switchover", "--no-wait", "--instance", m.Name) // it may be refused, as long as no slave is ready
 		}
 		at := boottime.Now()
 		lab.Wait(t, "a command works", 20*time.Second, func() bool {

@@ -52,6 +52,6 @@ func TestNotify(t *testing.T) {
 	b := c.Start("b", c.Worker()...)
 	c.Settled(soon)
 	c.Hears(b, a)
-	c.Do("switchover", "--instance", "a")
+	c.Do("switchover", "--no-wait", "--instance", "a")
 	hear("WATCHDOG=1\nSTATUS=slave; b is master\nREADY=1")
 }

@@ -119,7 +119,7 @@ func moveAdapter(t *testing.T, s *shop, stop string) []admin.CacheEntry {
 
 	switch stop {
 	case "switchover":
-		s.start(exec.Command(lab.Binary(), "switchover", "--socket", c.Socket("a")))
+		s.start(exec.Command(lab.Binary(), "switchover", "--no-wait", "--socket", c.Socket("a")))
 	case "jmx":
 		s.start(exec.Command("java", "-cp", interlok+"/*", "testdata/StopByJmx.java", jmx))
 	case "kill":

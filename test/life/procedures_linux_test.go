@@ -292,7 +292,11 @@ func (l *life) recreateAfterBoot(h *host) {
 
 func (l *life) switchover(on *host) {
 	l.allowed++
-	l.order(on, "switchover")
+	if on.program == *old { // UPGRADE(0.14.0): That release has no flag --no-wait, and never waits.
+		l.order(on, "switchover")
+		return
+	}
+	l.order(on, "switchover", "--no-wait")
 }
 
 func (l *life) drain(h *host) {

@@ -40,7 +40,7 @@ func TestCommands(t *testing.T) {
 	sh.must("INTERLOK_HA_TOKEN=2-b sh append.sh new && ! INTERLOK_HA_TOKEN=1-a sh append.sh late")
 	sh.console("$ cat out.txt\nnew\n")
 
-	sh.must("interlok-ha switchover --to a && unset INTERLOK_HA_SOCKET")
+	sh.must("interlok-ha switchover --no-wait --to a && unset INTERLOK_HA_SOCKET")
 	sh.follow("tutorial.md", "Place an order", "Kill the master", "Inspect the cache", "Clean up")
 }
 

@@ -134,7 +134,7 @@ func TestStateFileInCache(t *testing.T) {
 	sh.must("for M in a b c; do interlok-ha is-master -q || rm $M/feeds.state; done")
 
 	for i, machine := range []string{"c", "a", "c", "b"} {
-		sh.must("M=" + machine + "; interlok-ha is-master -q || interlok-ha switchover --to $M")
+		sh.must("M=" + machine + "; interlok-ha is-master -q || interlok-ha switchover --no-wait --to $M")
 		sh.must("until grep -x $M reader; do sleep 0.1; done")
 		publish(strconv.Itoa(i + 1))
 	}

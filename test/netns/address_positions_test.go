@@ -16,7 +16,9 @@ func TestPositionsFloatingAddress(t *testing.T) {
 		name  string
 		fault func(c *lab.Cluster, m *lab.Instance, keeper int)
 	}{
-		{"switchover", func(c *lab.Cluster, m *lab.Instance, _ int) { c.Do("switchover", "--instance", m.Name) }},
+		{"switchover", func(c *lab.Cluster, m *lab.Instance, _ int) {
+			c.Do("switchover", "--no-wait", "--instance", m.Name)
+		}},
 		{"node killed", func(_ *lab.Cluster, m *lab.Instance, _ int) { m.KillHard() }},
 		{"node and keeper frozen", func(_ *lab.Cluster, m *lab.Instance, keeper int) { m.FreezeWith(keeper) }},
 	} {

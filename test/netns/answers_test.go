@@ -100,7 +100,7 @@ func TestDeadPortIsReported(t *testing.T) {
 	if n := c.Promotions(); n != 1 {
 		t.Errorf("%d promotions, want 1", n)
 	}
-	c.Do("switchover", "--instance", m.Name)
+	c.Do("switchover", "--no-wait", "--instance", m.Name)
 	s.WaitStatus("reports it as master too", soon, func(st admin.Status) bool { return reigns(st) && stopped(st) })
 	w.frontPort(number(s), "state", "3")
 	s.WaitStatus("is reached again", 2*soon, func(st admin.Status) bool { return !says(admin.ProblemInterface)(st) })
@@ -142,7 +142,7 @@ func TestUnreachableByDesignStaysGreen(t *testing.T) {
 				}
 			}
 			onlyAdvises(m, s)
-			c.Do("switchover", "--instance", m.Name)
+			c.Do("switchover", "--no-wait", "--instance", m.Name)
 			onlyAdvises(s, m)
 			s.KillHard()
 			m.WaitState(admin.StateMaster, 2*soon)
@@ -240,7 +240,7 @@ func TestManyAddressesStayAndMove(t *testing.T) {
 	}
 
 	began := time.Now()
-	c.Do("switchover", "--instance", m.Name)
+	c.Do("switchover", "--no-wait", "--instance", m.Name)
 	lab.Wait(t, "the successor has all addresses", soon, func() bool { return w.holds(number(s)) == len(list) })
 	t.Logf("they have moved in %v", time.Since(began))
 	if left := w.holds(number(m)); left > 0 {

@@ -87,7 +87,7 @@ func TestCompose(t *testing.T) {
 		lab.Never(t, "Docker starts it at boot", time.Second, func() bool { return len(c.payloads(master)) > 0 })
 		master.Do("systemctl", "start", "interlok-ha")
 		c.settled()
-		slave.Do("interlok-ha", "switchover")
+		slave.Do("interlok-ha", "switchover", "--no-wait")
 		c.watch(slave, master, time.Now())
 	})
 }

@@ -210,7 +210,7 @@ func TestFolderJobOnASharedDisk(t *testing.T) {
 	j.awaitFile("error", "day.csv")
 	j.expectSent(master, "kettle pot")
 
-	master.Do("interlok-ha", "switchover")
+	master.Do("interlok-ha", "switchover", "--no-wait")
 	j.awaitWork(slave, "running")
 	j.correct(slave, "/srv/data")
 	j.expectSent(slave, "cup")

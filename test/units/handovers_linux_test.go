@@ -229,10 +229,7 @@ func playHandover(t *testing.T, h handover, state successorState) (fate, time.Du
 	got, downtime := observeFate(s, sceneLease)
 	s.await("the answer", func() bool { return len(answer) > 0 })
 
-	// The command switchover returns as soon as there is a new master. So it reports no error if the service then fails
-	// to start.
-	isUnnoticed := h.name == "switchover" && state.name == startFails
-	mustFail := got == stays || (got == returns && !isUnnoticed)
+	mustFail := got == stays || got == returns
 	if err := <-answer; (err != nil) != mustFail {
 		t.Errorf("the service %s, and the command returns %v; want an error: %v", got, err, mustFail)
 	}
@@ -322,10 +319,9 @@ const handoversLegend = "\nIf the master's machine dies, the service pauses for 
 	"In the bold cells, the pause can be longer than that.\n\n" +
 	"- In the table, \"stays\" means that the service is never stopped. \"Returns\" means that it is stopped, " +
 	"and then starts again on the former master. " +
-	"In both cases the command `drain` fails, and the instance does not stay drained.\n" +
-	"- `drain` succeeds when the service has worked on the successor for five seconds. If the service fails later, " +
-	"it cannot move back to the drained machine until you run `resume`. " +
-	"`switchover` does not wait for the service, so it succeeds even if the start fails.\n" +
+	"In both cases the commands `switchover` and `drain` fail, and the instance does not stay drained.\n" +
+	"- Both commands succeed when the service has worked on the successor for five seconds. If the service fails " +
+	"later, it cannot move back to a drained machine until you run `resume`.\n" +
 	"- \"Down\" means that the service runs nowhere until the successor is able to run it. " +
 	"To avoid that, run `drain` before you stop an instance. " +
 	"If the service is down because the successor's copy of the cache is minutes behind, you need not wait for " +

@@ -74,7 +74,7 @@ func newScene(t *testing.T, hasJobs bool, settings []string) *scene {
 	})
 	s.await("the first machine as master", func() bool {
 		if s.status(s.successor).Instance.State == admin.StateMaster {
-			_, _ = s.successor.api.Switchover(t.Context(), "", soon) // It is refused until that machine is ready.
+			_, _ = s.successor.api.HandOver(t.Context(), "", soon) // It is refused until that machine is ready.
 		}
 		return s.status(s.master).Instance.State == admin.StateMaster
 	})

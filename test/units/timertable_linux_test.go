@@ -293,7 +293,7 @@ func (tt *timerTable) switchover() {
 	tt.t.Helper()
 	former := tt.master
 	lab.Wait(tt.t, "a successor is ready", 2*soon, func() bool { return hasSuccessor(former) })
-	former.Do("interlok-ha", "switchover")
+	former.Do("interlok-ha", "switchover", "--no-wait")
 	tt.awaitMaster(former)
 	tt.until(former, "! systemctl is-active 'in-*.timer' | grep -x active")
 }

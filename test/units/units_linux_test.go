@@ -179,7 +179,8 @@ var faults = []struct {
 	do   func(m *machine.Machine) (mend func())
 }{
 	{"switchover", func(m *machine.Machine) func() {
-		m.Do("sh", "-c", "interlok-ha switchover || { interlok-ha status; false; }") // the status says why it was refused
+		// The status says why a switchover was refused.
+		m.Do("sh", "-c", "interlok-ha switchover --no-wait || { interlok-ha status; false; }")
 		return nil
 	}},
 	{"instance killed", func(m *machine.Machine) func() { signal(syscall.SIGKILL, ours(m, node)...); return nil }},

@@ -115,7 +115,7 @@ func TestDjangoShop(t *testing.T) {
 	s.await(concurrency, blocked)
 	master.WaitStatus("the slave is in sync", patience, func(s admin.Status) bool { return len(s.Cache.InSync) == 1 })
 	answer := make(chan lab.Answer, 1)
-	go func() { answer <- s.cluster.CLI("switchover", "--instance", master.Name) }()
+	go func() { answer <- s.cluster.CLI("switchover", "--no-wait", "--instance", master.Name) }()
 	master.WaitStatus("it stops", patience, commandIs("stopping"))
 	unlock()
 	if a := <-answer; a.Code != 0 {

@@ -79,7 +79,7 @@ func TestShop(t *testing.T) {
 	round("switchover", 1, func(master *lab.Instance, release func()) {
 		master.WaitStatus("slaves in sync", patience, func(s admin.Status) bool { return len(s.Cache.InSync) == 2 })
 		answer := make(chan lab.Answer, 1)
-		go func() { answer <- c.CLI("switchover", "--instance", master.Name) }()
+		go func() { answer <- c.CLI("switchover", "--no-wait", "--instance", master.Name) }()
 		master.WaitStatus("stops", patience, func(s admin.Status) bool { return s.Workload.State == "stopping" })
 		for i := range orders { // the server has received no signal yet
 			request(t, "GET", fmt.Sprint(url, "/orders/switchover", i), "")

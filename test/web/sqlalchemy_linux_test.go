@@ -112,7 +112,7 @@ func (b *bank) switchOver() {
 	master.WaitStatus("slaves in sync", patience, func(s admin.Status) bool { return len(s.Cache.InSync) == 2 })
 	release := b.holdNext()
 	answer := make(chan lab.Answer, 1)
-	go func() { answer <- b.cluster.CLI("switchover", "--instance", master.Name) }()
+	go func() { answer <- b.cluster.CLI("switchover", "--no-wait", "--instance", master.Name) }()
 	master.WaitStatus("it stops", patience, commandIs("stopping", "stopped"))
 	release()
 	if a := <-answer; a.Code != 0 {

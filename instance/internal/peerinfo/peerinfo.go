@@ -38,6 +38,8 @@ type MasterReport struct {
 	Slaves []admin.CacheSlave `json:"slaves,omitempty"`
 	// Consumers lets a slave count the same messages as unfinished as the master does.
 	Consumers ledger.Consumers `json:"consumers"`
+	// HealthError is the error of the last health check, or "" if that check has passed.
+	HealthError string `json:"healthError,omitempty"`
 }
 
 // Levels returns the levels of the instance that has sent the answer. They are zero if the answer is not that of an

@@ -66,15 +66,27 @@ func (c *Client) Status(ctx context.Context) (admin.Status, error) {
 	return call[admin.Status](ctx, c, http.MethodGet, "/v1/status", nil)
 }
 
-// Switchover transfers mastership to the named instance, or to the best successor if the name is empty. It
-// waits until the old master receives the new master's heartbeat, and returns the new master's name. A zero
-// timeout selects the instance's default.
+// Switchover transfers mastership to the named instance, or to the best successor if the name is empty. It returns the
+// new master's name when the service has worked there for five seconds. timeout limits only the change of master, and
+// zero selects the instance's default.
+//
+// If the service fails on the successor, the error has [admin.KindRefused]. After ten minutes, or shortly before the
+// deadline of ctx, it has [admin.KindTimeout].
 func (c *Client) Switchover(ctx context.Context, to string, timeout time.Duration) (master string, err error) {
+	return c.switchover(ctx, withServiceWait(ctx, "/v1/switchover"), to, timeout)
+}
+
+// HandOver is like Switchover, but returns as soon as there is a new master, whether or not the service works there.
+func (c *Client) HandOver(ctx context.Context, to string, timeout time.Duration) (master string, err error) {
+	return c.switchover(ctx, "/v1/switchover?serviceWaitMs=0", to, timeout)
+}
+
+func (c *Client) switchover(ctx context.Context, path, to string, timeout time.Duration) (master string, err error) {
 	body := admin.SwitchoverBody{To: &to, TimeoutMs: timeoutMs(timeout)}
 	if to == "" {
 		body.To = nil
 	}
-	answer, err := call[admin.SwitchoverAnswer](ctx, c, http.MethodPost, "/v1/switchover", body)
+	answer, err := call[admin.SwitchoverAnswer](ctx, c, http.MethodPost, path, body)
 	return answer.Master, err
 }
 

@@ -35,15 +35,19 @@ func (c *Client) CancelSwitchover(ctx context.Context) (admin.Status, error) {
 // [admin.KindRefused], and the call that has drained the master undoes that. After ten minutes, or shortly before the
 // deadline of ctx, the error has [admin.KindTimeout], and the instance stays drained.
 func (c *Client) Drain(ctx context.Context, force bool) (admin.Status, error) {
+	path := withServiceWait(ctx, "/v1/drain")
+	return call[admin.Status](ctx, c, http.MethodPost, path, admin.ForceBody{Force: force})
+}
+
+// withServiceWait adds to the path of a handover for how long the instance may wait for the service.
+func withServiceWait(ctx context.Context, path string) string {
 	wait := admin.LongestServiceWait
 	if deadline, ok := ctx.Deadline(); ok {
 		// Leave some time for the answer.
 		left := time.Until(deadline)
 		wait = max(left-min(left/4, time.Second), time.Millisecond)
 	}
-
-	path := withQuery("/v1/drain", "serviceWaitMs", timeoutMs(wait))
-	return call[admin.Status](ctx, c, http.MethodPost, path, admin.ForceBody{Force: force})
+	return withQuery(path, "serviceWaitMs", timeoutMs(wait))
 }
 
 // ConfirmFence declares that the machine of the named earlier master is off. Only a master that waits for its

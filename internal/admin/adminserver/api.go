@@ -147,7 +147,7 @@ func (a *api) routes() []route {
 		{"GET", "/v1/backup", a.slow.limit(a.backup)},
 		{"GET", "/v1/in-flight", a.withCache(a.inFlight)},
 		{"POST", "/v1/steps", a.withStream(a.waits.limit(a.report))},
-		{"POST", "/v1/switchover", operationHandler(a, a.switchover)},
+		{"POST", "/v1/switchover", a.switchover},
 		{"POST", admin.CancelHandoverPath, operationHandler(a, a.cancelSwitchover)},
 		{"POST", "/v1/drain", a.drain},
 		{"POST", "/v1/resume", operationHandler(a, func(ctx context.Context, _ struct{}) (any, error) { return a.respond(a.Node.Resume(ctx)) })},
@@ -204,23 +204,6 @@ func operationHandler[T any](a *api, carryOut func(ctx context.Context, body T) 
 
 // respond returns the instance's current status as the answer to an operation, and passes err through.
 func (a *api) respond(err error) (any, error) { return statusWithoutNils(a.Node.Status()), err }
-
-func (a *api) switchover(ctx context.Context, body admin.SwitchoverBody) (any, error) {
-	to := cmp.Or(body.To, new("")) // an empty name stands for the best successor
-	switch {
-	case body.To != nil && *to == "":
-		return nil, admin.Usage(`the field "to" is empty`, "name an instance, or leave it out for the next in line")
-	case body.TimeoutMs < 0:
-		return nil, admin.Usage("timeoutMs is negative", "leave it out for the instance's own")
-	}
-	if body.TimeoutMs > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, cappedMillis(body.TimeoutMs))
-		defer cancel()
-	}
-	master, err := a.Node.Switchover(ctx, *to)
-	return admin.SwitchoverAnswer{Master: master}, err
-}
 
 // cappedMillis converts n milliseconds to a Duration of at most one day.
 func cappedMillis(n int64) time.Duration {

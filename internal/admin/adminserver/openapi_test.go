@@ -54,9 +54,10 @@ type (
 
 var parameters = map[string]object{
 	"serviceWaitMs": {
-		"description": "the longest time, counted from the request, that the drain of a master waits until the " +
-			"service has worked on another machine for five seconds. After that time, or after ten minutes, the " +
-			"drain fails and the instance stays drained. With 0 the drain does not wait for the service",
+		"description": "the longest time, counted from the request, that a switchover or the drain of a master " +
+			"waits until the service has worked on the successor for five seconds. After that time, or after ten " +
+			"minutes, the request fails, and the handover is not undone. With 0 the request does not wait for the " +
+			"service",
 		"schema": object{"type": "integer", "minimum": 0},
 	},
 	"after": {
@@ -388,11 +389,13 @@ var operations = []operation{
 		answers: map[int]any{200: metricsText{}}, kind: dashboardTypes["/messages.js"],
 		tries: []try{{"/messages.js", "", 200}},
 	},
-	{path: "/v1/switchover", methods: "POST", summary: "Hand mastership over, and wait for the new master",
+	{path: "/v1/switchover", methods: "POST", summary: "Hand mastership over, and wait until the service works",
+		params:  []string{"serviceWaitMs"},
 		body:    admin.SwitchoverBody{},
 		answers: map[int]any{200: admin.SwitchoverAnswer{}}, tries: []try{
 			{"/v1/switchover", `{"to":"b","timeoutMs":5000}`, 200}, {"/v1/switchover", "", 200},
-			{"/v1/switchover", "[]", 400},
+			{"/v1/switchover", "[]", 400}, {"/v1/switchover?serviceWaitMs=0", "", 200},
+			{"/v1/switchover?serviceWaitMs=soon", "", 400},
 		}},
 	{path: admin.CancelHandoverPath, methods: "POST", summary: "Call off a handover that still waits",
 		answers: map[int]any{200: admin.Status{}}, tries: []try{{admin.CancelHandoverPath, "", 200}}},

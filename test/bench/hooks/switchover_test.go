@@ -121,7 +121,7 @@ func (s *switcher) playTurn(t *testing.T, load heavyLoad, count int) {
 		starts := slave.Count("first-success")
 
 		began := time.Now()
-		if _, err := adminclient.New(c.Socket(master.Name)).Switchover(t.Context(), "", time.Minute); err != nil {
+		if _, err := adminclient.New(c.Socket(master.Name)).HandOver(t.Context(), "", time.Minute); err != nil {
 			t.Fatal(err)
 		}
 		s.commands = append(s.commands, time.Since(began))

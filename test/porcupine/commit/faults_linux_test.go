@@ -129,7 +129,7 @@ func (c *cluster) switchover(fault, *machine) {
 	if m, _ := c.master(); m != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), 4*lease)
 		defer cancel()
-		successor, err := m.api.Switchover(ctx, "", 2*lease)
+		successor, err := m.api.HandOver(ctx, "", 2*lease)
 		c.note("%s hands over to %q: %v", m.name, successor, err)
 	}
 }

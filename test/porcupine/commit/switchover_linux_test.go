@@ -114,7 +114,7 @@ func (h *handovers) sides(f fault) (master, successor *machine) {
 func (h *handovers) order(master, successor *machine) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*lease)
 	defer cancel()
-	_, err := master.api.Switchover(ctx, successor.name, lease)
+	_, err := master.api.HandOver(ctx, successor.name, lease)
 	h.note("%s hands over to %s: %v", master.name, successor.name, err)
 	return err
 }

@@ -211,7 +211,7 @@ func (p *play) handOver(ctx context.Context, s *scene) error {
 		to := p.others(m.name)[0]
 		p.strike("the request")
 		p.change(func() { p.note(m.name, harm, "is asked to hand over to %s", to) })
-		got, err := m.client.Switchover(ctx, to, limit)
+		got, err := m.client.HandOver(ctx, to, limit)
 		switch {
 		case err == nil && got != to:
 			return fmt.Errorf("the hand-over was meant for %s, but %s became master", to, got)

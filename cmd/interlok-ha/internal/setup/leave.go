@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 	"github.com/interlok-ha/interlok-ha/config"
@@ -197,37 +196,10 @@ func (l *Leave) handOverAndRemove(ctx context.Context) error {
 // handOver makes another machine master, and returns its name. If the service has worked here, it waits until the
 // service works there.
 func (l *Leave) handOver(ctx context.Context) (master string, err error) {
-	master, err = l.Instance.Switchover(ctx, "", 0)
-	if err != nil || !serviceIs(admin.ServiceWorks, *l.standing.status) {
-		return master, err
+	if serviceIs(admin.ServiceWorks, *l.standing.status) {
+		return l.Instance.Switchover(ctx, "", 0)
 	}
-
-	// A service that fails at its start works for a moment, so it has to work on the new master for a whole lease. The
-	// wait is limited to the time that the service may take to start, plus three leases.
-	lease := l.Settings.Down()
-	since := time.Now()
-	end := time.Now().Add(l.Settings.Health.Start + 3*lease)
-	for ; time.Now().Before(end); time.Sleep(lease / 10) {
-		now, err := l.Instance.Status(ctx)
-		if err != nil {
-			return "", err
-		}
-
-		if now.Instance.Role == admin.RoleMaster { // The new master has given up, and this machine is master again.
-			break
-		}
-		if !serviceIs(admin.ServiceWorks, now) {
-			since = time.Now()
-		} else if time.Since(since) > lease {
-			return now.Service.Instance, nil
-		}
-	}
-
-	return "", &admin.Error{
-		Kind:   admin.KindRefused,
-		Detail: "the service does not work on " + master,
-		Mend:   l.standing.statusCommand() + " on that machine says why",
-	}
+	return l.Instance.HandOver(ctx, "", 0)
 }
 
 // stop stops and disables the instance.

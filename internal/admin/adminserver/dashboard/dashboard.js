@@ -722,7 +722,7 @@ function tell(event) {
 
 const labels = new Map(); // Each button of an order has a function that returns its label.
 let question = null; // This order waits for its second click.
-let describeOutcome = null; // This function says what has become of the last switchover, drain or resume.
+let describeOutcome = null; // This function says what has become of the last drain or resume.
 
 // drawOrders labels the buttons, and keeps the outcome of the last order true.
 function drawOrders() {
@@ -778,16 +778,8 @@ function order(id, { path, label, body = () => ({}), line = "answer", timeout = 
   });
 }
 
-// handoverOutcome says whether the service works on the successor of a switchover, and returns the colour for that.
-function handoverOutcome(name, status) {
-  const master = status.master?.name;
-  if (master === name && isDown(status)) return [name + " is master, but the service does not work there.", "busy"];
-  if (master === name) return ["Handed over. " + name + " is master.", ""];
-
-  const now = master ? " " + master + " is master." : " Nobody is master.";
-  const hasFailed = [status.instance, ...status.peers].some((i) => i.name === name && i.startFailed);
-  return hasFailed ? ["The service did not start on " + name + "." + now, "bad"] : [name + " took over, but its term has ended." + now, "busy"];
-}
+// A handover lets the work end in its own time, and the service gets ten minutes for its start.
+const handoverTimeout = 15 * 60000;
 
 const ownName = () => known?.instance.name || "this instance";
 const isDrained = ({ instance }) => instance.state === "drained" || !!instance.unready?.some((r) => r.code === "drained");
@@ -796,15 +788,16 @@ order("switchover", {
   path: "v1/switchover",
   label: () => "Switchover" + (at("to").value && " to " + at("to").value),
   body: () => at("to").value ? { to: at("to").value } : {},
+  timeout: handoverTimeout,
   done({ master }, before) {
-    if (master === before.master?.name) text("answer", master + " was master already.");
-    else describeOutcome = (status) => handoverOutcome(master, status);
+    const hasMoved = master !== before.master?.name;
+    text("answer", hasMoved ? "Handed over to " + master + "." : master + " was master already.", "");
   },
 });
 order("drain", {
   path: "v1/drain",
   label: () => "Drain " + ownName(),
-  timeout: 15 * 60000, // A handover lets the work end in its own time, and the service gets ten minutes for its start.
+  timeout: handoverTimeout,
   done() {
     describeOutcome = (status) => [isDrained(status) ? ownName() + " is drained, and stays out until Resume." : "", ""];
   },
