@@ -10,7 +10,7 @@ import re
 import socket
 import unittest
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import InitVar, dataclass, field
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
@@ -21,7 +21,7 @@ from zoneinfo import ZoneInfo
 
 import interlok_ha as ha
 from interlok_ha._signal import Signal, dump_signal
-from interlok_ha._values import Values, dump, load
+from interlok_ha._values import Values, dump, load, unstorable
 
 T = TypeVar("T")
 ONE, DAY = Decimal("1.50"), date(2026, 3, 1)
@@ -197,3 +197,29 @@ class Conversion(unittest.TestCase):
         for value in model(pydantic.SecretStr)(it=""), model(bool, default=True)(), past:
             back = load("it", dump("it", value, type(value)), type(value))
             self.assertEqual((value, value.model_fields_set), (back, back.model_fields_set))
+
+
+class FrozenDict(unittest.TestCase):
+    def test_it_is_stored_like_any_mapping(self) -> None:
+        prices = frozendict({DAY: ONE})
+        for value, hint, want in [
+            (prices, frozendict[date, Decimal], prices),
+            (prices, frozendict[date, Decimal] | None, prices),
+            (prices, frozendict, prices),
+            (prices, Mapping[date, Decimal], {DAY: ONE}),
+            (frozendict(a=1), Any, {"a": 1}),
+            ({"a": 1}, frozendict[str, int], frozendict(a=1)),
+        ]:
+            with self.subTest(hint):
+                got = load("it", dump("it", value, hint), hint)
+                self.assertEqual((type(got), got), (type(want), want))
+        self.assertEqual(dump("it", prices, frozendict[date, Decimal]), {"2026-03-01": "1.50"})
+
+    def test_it_keeps_its_hash_in_a_set(self) -> None:
+        value = {frozendict(a=(1, 2)), frozendict({(1, 2): frozendict(b=DAY)})}
+        for hint in Any, set[frozendict[Any, Any]], set[Mapping[Any, Any]]:
+            with self.subTest(hint):
+                self.assertEqual(load("it", dump("it", value, hint), hint), value)
+
+    def test_its_annotation_causes_no_warning(self) -> None:
+        self.assertEqual(unstorable(frozendict[str, int], []), "")

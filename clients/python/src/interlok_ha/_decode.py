@@ -258,7 +258,7 @@ def _mapping(data: dict[str, Any], kind: Any, args: tuple[Any, ...], exact: bool
     made = {decode_key(k, keys): decode(v, fields.get(k, values), exact) for k, v in data.items()}
     if kind is collections.defaultdict:
         return kind(lambda: empty(values), made)
-    return kind(made) if kind in (collections.Counter, collections.OrderedDict) else made
+    return kind(made) if kind in (collections.Counter, collections.OrderedDict, frozendict) else made
 
 
 def empty(hint: Any) -> Any:
@@ -290,7 +290,8 @@ def _tagged(data: dict[str, Any], hint: Any) -> Any:
     if tag == UNCHECKED:
         return decode(data["value"], hint)
     if tag == PAIRS:
-        return {decode(k, Any): decode(v, Any) for k, v in data["value"]}
+        made = {decode(k, Any): decode(v, Any) for k, v in data["value"]}
+        return frozendict(made) if _hints.split(hint)[0] is frozendict else made
     kind = find(tag) or _hints.split(hint)[0]
     if kind is float:
         return float(data["value"])
@@ -306,4 +307,4 @@ def _tagged(data: dict[str, Any], hint: Any) -> Any:
 
 
 def _may_be_tagged(kind: Any) -> bool:
-    return kind is float or kind in COLLECTIONS or is_converted(kind) or _hints.is_named_tuple(kind)
+    return kind in (float, frozendict) or kind in COLLECTIONS or is_converted(kind) or _hints.is_named_tuple(kind)

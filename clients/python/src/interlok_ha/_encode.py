@@ -6,6 +6,7 @@ import enum
 import json
 import math
 import types
+from collections.abc import Mapping
 from typing import Any, Literal
 
 from . import _hints, _records, _secrets, _sqlalchemy_rows
@@ -28,6 +29,7 @@ from ._scalars import SCALARS, scalar_of
 from ._tags import tag_of
 
 _UNLIKE_JSON = (tuple, set, frozenset, collections.deque, collections.defaultdict)
+_MAPPINGS = (dict, frozendict)  # a frozendict is no dict
 
 
 def encode(value: Any, hint: Any, hashed: bool = False) -> Any:
@@ -50,11 +52,15 @@ def encode(value: Any, hint: Any, hashed: bool = False) -> Any:
         return _record(value, args if own is kind else (), hashed, tagged=own is not kind)
     if _hints.is_secret(own):
         return _wrapped(own, encode(_secrets.reveal(value), Any), tagged=own is not kind)
+    if hashed and isinstance(value, frozendict) and kind is not frozendict:  # as a dict, it would have no hash
+        return {TAG: tag_of(frozendict), "value": _mapping(value, frozendict, (), hashed)}
     if _declares(kind, value) and (kind is not collections.defaultdict or _has_default(value, entries(kind, args)[2])):
         return _write(value, kind, args, hashed)
-    if not isinstance(value, (*PLAIN, list, tuple, dict)) or hashed and isinstance(value, tuple | enum.Enum):
+    is_json = isinstance(value, (*PLAIN, list, tuple, *_MAPPINGS))
+    if not is_json or (hashed and isinstance(value, tuple | enum.Enum)):
         return _tagged(value, hashed)
-    data = value if isinstance(value, PLAIN) else _write(value, dict if isinstance(value, dict) else list, (), False)
+    container = dict if isinstance(value, _MAPPINGS) else list
+    data = value if isinstance(value, PLAIN) else _write(value, container, (), False)
     converts = is_converted(kind) or COLLECTIONS.get(kind, kind) in _UNLIKE_JSON or _hints.is_named_tuple(kind)
     return {TAG: AS_IT_IS, "value": data} if converts else data
 
@@ -73,7 +79,7 @@ def _declares(kind: Any, value: object) -> bool:
         return scalar is scalar_of(type(value))
     if is_converted(kind) or _hints.is_named_tuple(kind):
         return type(value) is kind
-    return _hints.is_mapping(kind) and isinstance(value, dict)
+    return _hints.is_mapping(kind) and isinstance(value, _MAPPINGS)
 
 
 def _tagged(value: Any, hashed: bool) -> Any:
@@ -90,19 +96,21 @@ def _write(value: Any, kind: Any, args: tuple[Any, ...], hashed: bool) -> Any:
         return SCALARS[scalar][0](value)
     if _hints.is_address(kind):
         return str(value)
-    if isinstance(value, dict):
-        return _mapping(value, kind, args)
+    if isinstance(value, _MAPPINGS):
+        return _mapping(value, kind, args, hashed)
     is_set = isinstance(value, set | frozenset)
     items = [encode(v, h, hashed or is_set) for v, h in zip(value, _hints.items(kind, args, len(value)), strict=True)]
     return sorted(items, key=json.dumps) if is_set else items
 
 
-def _mapping(value: dict[Any, Any], kind: Any, args: tuple[Any, ...]) -> Any:
+def _mapping(value: Mapping[Any, Any], kind: Any, args: tuple[Any, ...], hashed: bool) -> Any:
     fields, keys, values = entries(kind, args)
+    hashed = hashed and isinstance(value, frozendict)  # a dict in a record's field is no part of its hash
     texts = [_key(key, keys) for key in value]
     if None in texts or TAG in texts:
-        return {TAG: PAIRS, "value": [[encode(k, Any, hashed=True), encode(v, Any)] for k, v in value.items()]}
-    return {text: encode(v, fields.get(k, values)) for text, (k, v) in zip(texts, value.items(), strict=True)}
+        return {TAG: PAIRS, "value": [[encode(k, Any, hashed=True), encode(v, Any, hashed)] for k, v in value.items()]}
+    items = zip(texts, value.items(), strict=True)
+    return {text: encode(v, fields.get(k, values), hashed) for text, (k, v) in items}
 
 
 def _key(key: object, hint: Any) -> str | None:

@@ -94,7 +94,8 @@ def is_address(kind: Any) -> bool:
 
 
 def is_mapping(kind: Any) -> bool:
-    return derives(kind, dict) or kind in (collections.abc.Mapping, collections.abc.MutableMapping)
+    is_concrete = derives(kind, dict) or derives(kind, frozendict)
+    return is_concrete or kind in (collections.abc.Mapping, collections.abc.MutableMapping)
 
 
 @functools.lru_cache(maxsize=1024)
