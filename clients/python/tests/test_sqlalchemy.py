@@ -12,7 +12,7 @@ from typing import Any
 from unittest import mock
 
 import interlok_ha as ha
-from interlok_ha import _around, _sqlalchemy_rows, _values, testing
+from interlok_ha import _around, _sqlalchemy_rows, _sqlalchemy_writes, _values, testing
 
 try:
     from pydantic import BaseModel
@@ -75,7 +75,7 @@ class WithDatabase(unittest.TestCase):
         self.session.close()
 
 
-class UncommittedWrites(WithDatabase):
+class WithSteps(WithDatabase):
     def refused(self, target):
         """Run a step or a function with steps, and return the name of the step for which it is given up, or ""."""
         try:
@@ -86,6 +86,8 @@ class UncommittedWrites(WithDatabase):
             self.session.close()
         return ""
 
+
+class UncommittedWrites(WithSteps):
     def write_in_savepoint(self, end):
         savepoint = self.session.begin_nested()
         self.session.add(Order())
@@ -227,6 +229,97 @@ class UncommittedWrites(WithDatabase):
             ha.around_steps(unit_of_work)
             self.assertEqual(self.refused(step), "")
         self.assertEqual(self.session.exec(select(Order.city)).all(), ["Rome", "Rome", "Oslo"])
+
+
+class WritesOnAConnection(WithSteps):
+    INSERT = insert(Order).values(city="Oslo")
+
+    def setUp(self):
+        super().setUp()
+        self.db = self.stack.enter_context(self.engine.connect())
+
+    def write(self, db=None):
+        (db or self.db).execute(self.INSERT).close()
+
+    def write_in_savepoint(self, end):
+        savepoint = self.db.begin_nested()
+        self.write()
+        getattr(savepoint, end)()
+
+    def orders(self):
+        return len(self.db.execute(select(Order.id)).all())
+
+    def test_uncommitted_one_is_refused_and_rolled_back(self):
+        def flow(write):
+            try:
+                ha.step(write, name="book")()
+            finally:
+                self.db.commit()
+
+        for name, write in {
+            "insert": self.write,
+            "driver": lambda: self.db.exec_driver_sql("INSERT INTO `order` (city) VALUES ('Oslo')").close(),
+            "after a commit": lambda: (self.db.commit(), self.write()),
+            "before a savepoint": lambda: (self.write(), self.write_in_savepoint("rollback")),
+            "failure": lambda: (self.write(), 1 / 0),
+        }.items():
+            with self.subTest(name):
+                self.assertEqual(self.refused(functools.partial(flow, write)), "book")
+                self.assertEqual(self.orders(), 2)
+                self.db.rollback()
+
+    def test_released_savepoint_is_no_commit(self):
+        self.assertEqual(self.refused(ha.step(lambda: self.write_in_savepoint("commit"), name="book")), "book")
+
+    def test_step_without_uncommitted_writes_is_recorded(self):
+        at_once = self.stack.enter_context(self.engine.connect().execution_options(isolation_level="AUTOCOMMIT"))
+        for name, work in {
+            "read": self.orders,
+            "commit": lambda: (self.write(), self.db.commit(), self.orders()),
+            "commit as text": lambda: (self.write(), self.db.execute(text("COMMIT")).close()),
+            "rollback": lambda: (self.write(), self.db.rollback()),
+            "savepoint": lambda: self.write_in_savepoint("rollback"),
+            "autocommit": lambda: self.write(at_once),
+        }.items():
+            with self.subTest(name):
+                self.assertEqual(self.refused(ha.step(work, name=name)), "")
+                self.db.rollback()
+
+    def test_only_a_test_may_keep_an_outer_transaction_open(self):
+        def in_session():
+            with Session(self.db) as session:
+                session.add(Order())
+                session.commit()
+
+        for write in self.write, in_session:
+            with self.subTest(write.__name__):
+                outer = self.db.begin()
+                self.assertEqual(self.refused(ha.step(write, name="book")), "")
+                self.assertEqual(self.orders(), 3)
+                outer.rollback()
+
+                self.db.begin()
+                with mock.patch.object(_sqlalchemy_writes, "sparing_test", contextlib.nullcontext):
+                    self.assertEqual(self.refused(ha.step(write, name="book")), "book")
+
+    def test_async_connection_is_refused_and_rolled_back(self):
+        engine = create_async_engine(f"sqlite+aiosqlite:///{self.path}")
+
+        @ha.step
+        async def write(db):
+            await db.execute(self.INSERT)
+
+        async def flow():
+            db = await engine.connect()
+            try:
+                await write(db)
+            finally:
+                await db.commit()
+                await db.close()
+                await engine.dispose()
+
+        self.assertEqual(self.refused(flow), "write")
+        self.assertEqual(self.orders(), 2)
 
 
 def stored(row, hint=Any):

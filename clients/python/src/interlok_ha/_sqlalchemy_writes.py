@@ -1,7 +1,7 @@
 """Notes what a step writes through SQLAlchemy, and gives its run up if the step leaves writes uncommitted.
 
-It observes through public events, and changes a session only to roll such writes back. The package never imports
-SQLAlchemy unless the program has.
+It observes through public events, and changes a session or a connection only to roll such writes back. The package
+never imports SQLAlchemy unless the program has.
 """
 
 import collections
@@ -19,8 +19,8 @@ from ._attempt import Attempt, current, enclosing
 from ._errors import Suspended
 
 _UNCOMMITTED = (
-    "has ended with uncommitted writes in a session of SQLAlchemy. A crash can lose them after the step has completed, "
-    "and a retry can write them twice; commit and close the session in the step, or give each step its own unit of "
+    "has ended with uncommitted writes in a session or a connection of SQLAlchemy. A crash can lose them after the "
+    "step has completed, and a retry can write them twice; commit them in the step, or give each step its own unit of "
     "work, and then retry the run:\n"
     "    @interlok_ha.around_steps\n"
     "    @contextlib.contextmanager\n"
@@ -34,11 +34,12 @@ _WRITE = re.compile(
     r"\s*(?:--[^\n]*\n\s*|/\*[^*]*\*/\s*)*(?:WITH\b.*[()]\s*)?(?:INSERT|UPDATE|DELETE|MERGE|REPLACE(?!\s*\())\b",
     re.IGNORECASE | re.DOTALL,
 )
+_COMMIT = re.compile(r"\s*COMMIT\b", re.IGNORECASE)
 _WORD = re.compile(r"\b[^\W\d]\w*")
 
 
 class _Try:
-    """What one try of a step does in sessions."""
+    """What one try of a step does in sessions and connections."""
 
     def __init__(self) -> None:
         self.completed = False
@@ -47,6 +48,22 @@ class _Try:
         self.words = collections.Counter[str]()  # its adds and writes, by each word that may name their table
         self.new = weakref.WeakKeyDictionary[Any, int]()  # the states of its new rows, each with its share of those
         self.refused = set[Any]()  # the sessions in which it has left writes for which its run is given up
+        # For each open transaction of a connection, whether the try has written in it, and in each of its savepoints.
+        self.levels = dict[Any, list[bool]]()
+        self.refused_transactions = list[Any]()  # those of them in which it has left writes
+
+    def levels_of(self, connection: Any) -> list[bool]:
+        """Return the entry of `levels` for the transaction of a connection, or an unused one if it has none."""
+        if (transaction := connection.get_transaction()) is None:
+            return [False]
+        if transaction not in self.levels:
+            self.levels = {t: levels for t, levels in self.levels.copy().items() if t.is_active}
+        return self.levels.setdefault(transaction, [False])
+
+    def uncommitted(self) -> list[Any]:
+        """Return the open transactions of connections in which the try has written, except for that of a test."""
+        written = [t for t, levels in self.levels.copy().items() if t.is_active and any(levels)]
+        return [t for t in written if not _in_test.is_set() or t.connection in _begun_by_run]
 
     def unflushed(self) -> dict[int, Any]:
         """Map the id of each changed row to its session, except in the sessions of a parallel or failed try."""
@@ -63,6 +80,8 @@ class _Try:
         for session in self.refused:
             with contextlib.suppress(Exception):  # A connection that has failed commits nothing either.
                 session.rollback()
+        for transaction in self.refused_transactions:
+            _roll_back(transaction)
 
     async def roll_back_async(self) -> None:
         """Do the same as roll_back, also for the sessions of asyncio."""
@@ -73,6 +92,17 @@ class _Try:
                     await proxy.rollback()
                 else:
                     session.rollback()
+        for transaction in self.refused_transactions:
+            if transaction.connection.dialect.is_async:
+                await sys.modules["sqlalchemy.util"].greenlet_spawn(_roll_back, transaction)
+            else:
+                _roll_back(transaction)
+
+
+def _roll_back(transaction: Any) -> None:
+    with contextlib.suppress(Exception):
+        if transaction.is_active:  # otherwise its session has ended it
+            transaction.rollback()
 
 
 _try = contextvars.ContextVar[_Try | None]("interlok_ha.try", default=None)
@@ -80,24 +110,74 @@ _try = contextvars.ContextVar[_Try | None]("interlok_ha.try", default=None)
 # a step changes a row which was loaded earlier.
 _in_use = weakref.WeakKeyDictionary[Attempt, weakref.WeakKeyDictionary[Any, _Try | None]]()
 _session_of = weakref.WeakKeyDictionary[Any, weakref.ref[Any]]()  # by connection
-_listening = threading.Lock()  # the first caller of listen() acquires it for good
+_begun_by_run = weakref.WeakSet[Any]()  # the connections whose latest transaction a run has begun
+_in_test = threading.Event()  # it is set while the test kit stands in for an instance
+# The first call of listen() that finds the engine or the ORM acquires its lock for good.
+_listening_to_engines, _listening_to_sessions = threading.Lock(), threading.Lock()
 
 
 def listen() -> bool:
-    """Register for the events, and return False if the program has not imported the ORM of SQLAlchemy 1.4 or later."""
-    if not hasattr(session := getattr(sys.modules.get("sqlalchemy.orm"), "Session", None), "get_nested_transaction"):
+    """Register for the events, and return False if the program has not imported SQLAlchemy 1.4 or later."""
+    engines = sys.modules.get("sqlalchemy.engine")
+    if not engines or not hasattr(getattr(engines, "Connection", None), "get_nested_transaction"):
         return False
-    if _listening.acquire(blocking=False):
-        sqlalchemy = importlib.import_module("sqlalchemy")
-        sqlalchemy.event.listen(session, "after_transaction_create", _note_use)
-        sqlalchemy.event.listen(session, "after_attach", _note_use)
-        sqlalchemy.event.listen(session, "transient_to_pending", _note_add, raw=True)
-        sqlalchemy.event.listen(session, "pending_to_persistent", _note_new, raw=True)
-        sqlalchemy.event.listen(session, "after_begin", _note_connection)
-        sqlalchemy.event.listen(session, "after_commit", _note_commit)
-        sqlalchemy.event.listen(session, "after_transaction_end", _note_end)
-        sqlalchemy.event.listen(sqlalchemy.engine.Engine, "after_cursor_execute", _note_statement)
+
+    if _listening_to_engines.acquire(blocking=False):
+        on = importlib.import_module("sqlalchemy.event").listen
+        on(engines.Engine, "begin", _note_begin)
+        on(engines.Engine, "savepoint", _note_savepoint)
+        on(engines.Engine, "release_savepoint", _note_release)
+        on(engines.Engine, "rollback_savepoint", _note_undo)
+        on(engines.Engine, "after_cursor_execute", _note_statement)
+
+    session = getattr(sys.modules.get("sqlalchemy.orm"), "Session", None)
+    if session and _listening_to_sessions.acquire(blocking=False):
+        on = importlib.import_module("sqlalchemy.event").listen
+        on(session, "after_transaction_create", _note_use)
+        on(session, "after_attach", _note_use)
+        on(session, "transient_to_pending", _note_add, raw=True)
+        on(session, "pending_to_persistent", _note_new, raw=True)
+        on(session, "after_begin", _note_connection)
+        on(session, "after_commit", _note_commit)
+        on(session, "after_transaction_end", _note_end)
     return True
+
+
+@contextlib.contextmanager
+def sparing_test() -> Iterator[None]:
+    """Exempt the transactions that no run has begun, because a test begins one to roll back all that it has written."""
+    listen()
+    _in_test.set()
+    try:
+        yield
+    finally:
+        _in_test.clear()
+
+
+def _note_begin(connection: Any) -> None:
+    if current.get():
+        _begun_by_run.add(connection)
+    else:
+        _begun_by_run.discard(connection)
+
+
+def _note_savepoint(connection: Any, _: object) -> None:
+    if it := _try.get():
+        it.levels_of(connection).append(False)
+
+
+def _note_release(connection: Any, *_: object) -> None:
+    """Pass the writes of a released savepoint on to the level around it."""
+    if it := _try.get():
+        levels = it.levels_of(connection)
+        levels[-2:] = [any(levels[-2:])]
+
+
+def _note_undo(connection: Any, *_: object) -> None:
+    """Forget the writes of a savepoint that is rolled back. It may be older than the try."""
+    if it := _try.get():
+        levels = it.levels_of(connection)
+        levels[:] = levels[:-1] or [False]
 
 
 def _sessions() -> weakref.WeakKeyDictionary[Any, _Try | None]:
@@ -136,11 +216,18 @@ def _note_statement(connection: Any, _: object, statement: str, values: object, 
         is_plain_insert = getattr(context, "isinsert", False) and statement.startswith("INSERT")
         words = _words(statement.partition("(")[0] if is_plain_insert else statement)  # a column is no table
         it.words.update(dict.fromkeys(words, 2 if many else 1))
+
+    awaits_commit = writes and not _commits_at_once(connection)
+    if awaits_commit:
+        it.levels_of(connection)[-1] = True
+    elif _COMMIT.match(statement):  # SQLAlchemy does not notice that the transaction has ended
+        it.levels_of(connection)[:] = [False]
+
     if not (reference := _session_of.get(connection)) or (session := reference()) is None:
         return
     _note_use(session)
     transaction = session.get_nested_transaction() or session.get_transaction()
-    if transaction and writes and not _commits_at_once(connection):
+    if transaction and awaits_commit:
         it.written.add(transaction)
 
 
@@ -219,7 +306,8 @@ def _checking(slot: str, it: _Try) -> Iterator[None]:
     def check(how: str) -> None:
         it.refused = {session for row, session in it.unflushed().items() if row not in before}
         it.refused.update(t.session for t in it.written.copy() if t.is_active)
-        if it.refused:
+        it.refused_transactions = it.uncommitted()
+        if it.refused or it.refused_transactions:
             attempt.give_up(f"the step {slot}{how} {_UNCOMMITTED}")
 
     try:

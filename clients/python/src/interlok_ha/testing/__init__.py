@@ -24,7 +24,7 @@ import time
 from collections.abc import Callable, Coroutine, Iterable, Mapping
 from typing import Any, overload
 
-from .. import _django
+from .. import _django, _sqlalchemy_writes
 from .._branch import caller
 from .._errors import Error
 from .._socket import Json
@@ -62,6 +62,7 @@ class Instance:
             cleanup.callback(_set_socket, os.environ.get(_SOCKET))
             _set_socket(self._socket)
             cleanup.enter_context(_django.guard_transactions())
+            cleanup.enter_context(_sqlalchemy_writes.sparing_test())
 
             self._runner = Runner(self._command, self._target, loop)
             cleanup.callback(self._runner.close)
