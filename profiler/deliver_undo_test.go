@@ -198,32 +198,6 @@ func TestProgramWithoutUndoCannotEndWhatOwesOne(t *testing.T) {
 	}
 }
 
-func TestProgramWithoutUndoCannotShipARefundedOrder(t *testing.T) {
-	c := new(memory.Cluster)
-	new(saga).deliver(t, c, "charge ship? -refund?")
-	_, l := masterOf(c, true)
-	s, begin := l.NewSession(), ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: "o-17"}
-
-	for i, step := range []struct {
-		call    ledger.Call
-		refused bool
-	}{
-		{begin, false},
-		{ledger.Call{Op: ledger.OpEffect, Effect: "ship"}, true},
-		{ledger.Call{Op: ledger.OpEffect, Effect: "refund"}, false},
-		{ledger.Call{Op: ledger.OpEffect, Effect: "book", Mode: ledger.Nested}, false},
-		{ledger.Call{Op: ledger.OpEffectEnd, Effect: "refund", Mode: ledger.Completed}, false},
-		{ledger.Call{Op: ledger.OpEffect, Effect: "ship"}, true},
-		{ledger.Call{Op: ledger.OpEnd, Mode: ledger.Completed}, true},
-		{begin, false},
-		{ledger.Call{Op: ledger.OpEnd, Mode: ledger.Permanent}, false},
-	} {
-		if a, err := s.Call(step.call); (err != nil) != step.refused || a.State != "" {
-			t.Errorf("call %d, %s %s, returns %q, %v", i, step.call.Op, step.call.Effect, a.State, err)
-		}
-	}
-}
-
 func TestAnotherMessageDoesNotReplaceOneThatOwesAnUndo(t *testing.T) {
 	c, s := new(memory.Cluster), new(saga)
 	p, l := masterOf(c, true)

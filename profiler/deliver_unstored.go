@@ -64,10 +64,8 @@ func (e *effect) unlessRefusedInside(err error) error {
 	return cmp.Or(e.refusedInside, err)
 }
 
-// endIfGivenUp replaces the outcome of an attempt that is given up.
-//
-// UPGRADE(0.13.0): An instance of that release has not given the message up. Only a permanent error keeps it from
-// running the effect again with each delivery. Nor does it tell the outer attempt to give up.
+// endIfGivenUp replaces the outcome of an attempt that is given up. It gives the outer attempt up at once, so that this
+// does not depend on the answer to the end.
 func (a *attempt) endIfGivenUp(end *ledger.Call) (isGivenUp bool) {
 	err := a.refuseIfGivenUp(context.Background())
 	if err == nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
 // This file translates the starts and ends of steps into calls of the ledger, which decides all that concerns the state
@@ -63,7 +64,7 @@ func (s *Step) beginRecord(ctx context.Context, id string, payload []byte) (*rec
 
 	needsRecord := s.refusesDuplicates() || s.fenced
 	switch {
-	case err != nil && (needsRecord || errors.Is(err, ledger.ErrOldInstance)):
+	case err != nil && (needsRecord || errors.As(err, new(stream.VersionError))):
 		return nil, s.beginError(id, err)
 	case err != nil:
 		r.err = fmt.Errorf("its message was not recorded: %w", err)

@@ -7,7 +7,6 @@ import "github.com/interlok-ha/interlok-ha/internal/flowapi"
 func (a *attempt) replay(events []Event) flowapi.Task {
 	task := flowapi.Task{
 		Type:     flowapi.TaskRun,
-		Level:    flowapi.Level,
 		Attempt:  a.id,
 		Workflow: a.run.queue.name,
 		ID:       a.run.id(),

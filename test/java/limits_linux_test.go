@@ -88,7 +88,7 @@ func TestAdapterDoesNotStartWithAnInstanceOfAnotherLevel(t *testing.T) {
 		status         int
 		greeting, want string
 	}{
-		{"the instance is too old", http.StatusOK, `{"openapi":"3"}`, "has interlok-ha 0.12.0, but this program has"},
+		{"the instance is too old", http.StatusOK, `{"openapi":"3"}`, "upgrade the instances first"},
 		{"the jar is too old", http.StatusConflict, `{"kind":"refused","detail":"upgrade the jar"}`, "upgrade the jar"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -100,7 +100,7 @@ func TestAdapterDoesNotStartWithAnInstanceOfAnotherLevel(t *testing.T) {
 				if r.URL.Path == "/v1/openapi.json" {
 					return tt.status, tt.greeting
 				}
-				return http.StatusOK, `{"instance":{"version":"0.12.0"},"fence":{"token":"t","forMs":1000}}`
+				return http.StatusOK, `{"fence":{"token":"t","forMs":1000}}`
 			}).CombinedOutput()
 
 			if err == nil || !strings.Contains(string(out), tt.want) {

@@ -9,10 +9,8 @@ import threading
 import unittest
 from unittest import mock
 
-from interlok_ha import Error, Unknown, _socket, _version
+from interlok_ha import Error, _socket, _version
 
-OF_0120 = 200, {}, '{"openapi": "3"}'
-OF_0130 = 200, {}, '{"openapi": "3", "name": "serviceWaitMs"}'
 PRESENT = {"Interlok-Ha-Level": str(_version.LEVEL)}
 
 
@@ -20,13 +18,9 @@ class Plain(unittest.TestCase):
     def start(self):
         return _socket.post("start", {})
 
-    def serve(self, greeting, start=(200, {}, "{}")):
+    def serve(self, greeting):
         """Return the list of the requests, each as its path and its level."""
-        answers = {
-            _version.GREETING_PATH: greeting,
-            "/v1/status": (200, {}, '{"instance": {"version": "0.12.0"}}'),
-            "/v1/flow/start": start,
-        }
+        answers = {_version.GREETING_PATH: greeting, "/v1/flow/start": (200, {}, "{}")}
         requests = []
 
         class Handler(http.server.BaseHTTPRequestHandler):
@@ -52,29 +46,22 @@ class Plain(unittest.TestCase):
         return requests
 
     def test_accepted_instance_is_greeted_once(self):
-        for greeting in OF_0130, (200, PRESENT, "{}"):
-            requests = self.serve(greeting)
-            self.start()
-            self.start()
-            paths = [_version.GREETING_PATH, "/v1/flow/start", "/v1/flow/start"]
-            self.assertEqual(requests, [(path, str(_version.LEVEL)) for path in paths])
+        requests = self.serve((200, PRESENT, "{}"))
+        self.start()
+        self.start()
+        paths = [_version.GREETING_PATH, "/v1/flow/start", "/v1/flow/start"]
+        self.assertEqual(requests, [(path, str(_version.LEVEL)) for path in paths])
 
     def test_refused_instance_gets_no_work(self):
-        announced = {"Interlok-Ha-Level": "12", "Interlok-Ha-Version": "0.12.1"}
+        last = {"Interlok-Ha-Level": str(_version.LEVEL - 1), "Interlok-Ha-Version": "0.1.2"}
         for greeting, text in (
-            (OF_0120, f"has interlok-ha 0.12.0, but this program has {_version.VERSION} .*; upgrade"),
-            ((200, announced, "{}"), "has interlok-ha 0.12.1, but"),
+            ((200, {}, '{"openapi": "3"}'), "upgrade the instances first"),
+            ((200, last, "{}"), "has interlok-ha 0.1.2, .*; upgrade the instances first"),
             ((409, PRESENT, '{"detail": "the program is too old"}'), "the program is too old"),
         ):
             requests = self.serve(greeting)
             self.assertRaisesRegex(Error, text, self.start)
             self.assertNotIn("/v1/flow/start", dict(requests))
-
-    def test_unknown_path_is_not_an_unknown_run(self):
-        self.serve(OF_0130, (404, {}, '{"kind": "unknown", "detail": "no such path: /v1/flow/start"}'))
-        with self.assertRaisesRegex(Error, "0.13.0, which lacks what this program of") as raised:
-            self.start()
-        self.assertNotIsInstance(raised.exception, Unknown)
 
 
 class Async(Plain):

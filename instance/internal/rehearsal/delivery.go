@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
-	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
 // Program follows the deliveries of one program. Its zero value is ready for use, and the Summary's mutex guards it.
@@ -18,14 +17,6 @@ type delivery struct {
 	workflow *workflow
 	id       string
 	message  *message
-
-	// hasAskedForResults is set by the first ledger.OpResults. Each further one precedes a restart.
-	hasAskedForResults bool
-	// comparesRuns says that the program reports its warnings.
-	//
-	// UPGRADE(0.13.0): A library of that release announces no level. Only this report distinguishes it from the
-	// libraries whose rehearsal compares nothing, and would pass every program.
-	comparesRuns bool
 }
 
 // Observe records a program's call that the ledger has accepted.
@@ -45,8 +36,6 @@ func (s *Summary) Observe(p *Program, c *ledger.Call) {
 	case c.Op == ledger.OpRehearsal && c.Mode == ledger.Omitted:
 		d.message.hasOmission = true
 		d.workflow.note(c.Error)
-	case c.Op == ledger.OpRehearsal:
-		d.comparesRuns = true
 	case c.Op == ledger.OpResults:
 		d.noteResults()
 	case c.Op == ledger.OpEnd:
@@ -69,17 +58,9 @@ func (p *Program) begin(c *ledger.Call, w *workflow) {
 
 // noteResults counts a message at the first restart of its handler.
 func (d *delivery) noteResults() {
-	if !d.hasAskedForResults {
-		d.hasAskedForResults = true
-		return
-	}
-
 	if !d.message.isRestarted {
 		d.message.isRestarted = true
 		d.workflow.restarted++
-	}
-	if !d.comparesRuns {
-		d.workflow.warn(stream.OldProgram("").Error())
 	}
 }
 

@@ -10,10 +10,9 @@ import (
 )
 
 var (
-	compares = ledger.Call{Op: ledger.OpRehearsal}
-	restart  = ledger.Call{Op: ledger.OpResults}
-	done     = ledger.Call{Op: ledger.OpEnd, Mode: ledger.Completed}
-	failed   = ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed}
+	restart = ledger.Call{Op: ledger.OpResults}
+	done    = ledger.Call{Op: ledger.OpEnd, Mode: ledger.Completed}
+	failed  = ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed}
 )
 
 func reportCall(mode ledger.Mode, text string) ledger.Call {
@@ -24,7 +23,7 @@ func reportCall(mode ledger.Mode, text string) ledger.Call {
 func deliver(t *testing.T, s *Summary, id string, calls ...ledger.Call) {
 	t.Helper()
 	var p Program
-	begin := []ledger.Call{{Op: ledger.OpBegin, Workflow: "orders", Message: id}, {Op: ledger.OpResults}}
+	begin := []ledger.Call{{Op: ledger.OpBegin, Workflow: "orders", Message: id}}
 	for _, sent := range slices.Concat(begin, calls) {
 		c, err := ledger.ParseLine(sent.AppendLine(nil))
 		if err != nil {
@@ -45,13 +44,13 @@ func TestSummaryCountsEachMessageOnce(t *testing.T) {
 	var s Summary
 	wantText(t, &s, "no message was rehearsed")
 
-	deliver(t, &s, "o-1", compares, restart, restart, failed)
+	deliver(t, &s, "o-1", restart, restart, failed)
 	wantText(t, &s, "orders: 1 message rehearsed (1 only in part)\n")
-	deliver(t, &s, "o-1", compares, restart, done)
+	deliver(t, &s, "o-1", restart, done)
 	wantText(t, &s, "orders: 1 message rehearsed\n")
 
-	deliver(t, &s, "o-2", compares, restart, reportCall(ledger.Omitted, "overlap"), done)
-	deliver(t, &s, "o-3", compares, reportCall(ledger.Warning, "failure"), reportCall(ledger.Omitted, "failure"), done)
+	deliver(t, &s, "o-2", restart, reportCall(ledger.Omitted, "overlap"), done)
+	deliver(t, &s, "o-3", reportCall(ledger.Warning, "failure"), reportCall(ledger.Omitted, "failure"), done)
 	wantText(t, &s, `
   orders: 2 messages rehearsed (1 only in part), 1 not rehearsed
     warning: failure
@@ -59,11 +58,10 @@ func TestSummaryCountsEachMessageOnce(t *testing.T) {
 A rehearsal cannot`)
 }
 
-func TestSummaryNamesAnEarlierLibraryAndALateEffect(t *testing.T) {
+func TestSummaryNamesALateEffect(t *testing.T) {
 	var s Summary
 	late := ledger.Call{Op: ledger.OpMistake, Mode: ledger.LateEffect, Workflow: "orders", Effect: "mail"}
 	deliver(t, &s, "o-1", restart, done, late)
-	wantText(t, &s, "1 message rehearsed\n    warning: the program has interlok-ha before 0.13.0")
 	wantText(t, &s, `warning: the effect "mail" never runs`)
 }
 

@@ -57,15 +57,13 @@ func (t *Tracker) awaitEnds(ctx context.Context, ends []*commit) error {
 	}
 
 	if err != nil {
-		return t.afterRenewal(ends, err)
+		return err
 	}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, c := range ends {
-		if !isOnlyCommit(c.report) {
-			delete(t.uncommitted, c.report.ID)
-		}
+		delete(t.uncommitted, c.report.ID)
 	}
 	return nil
 }

@@ -86,8 +86,11 @@ func TestEndThatNobodyAwaitsIsAnsweredAtOnce(t *testing.T) {
 		r := newRig(t)
 		r.must("m1 workflow w started", "m1 producer p completed")
 
-		if _, hasWaited := r.line(parse("m1 workflow w completed")[0], false); hasWaited {
-			t.Error("the line has waited for a commit")
+		r.commitErr = cache.ErrNoReplica
+		end := parse("m1 workflow w completed")
+		end[0].IsQueued = true
+		if _, err := r.Report(t.Context(), end); err != nil {
+			t.Errorf("the report has waited for a commit, and fails with %v", err)
 		}
 		if r.cfg.Ledger.Committing() {
 			t.Error("the ledger counts a call that waits for its commit")

@@ -25,11 +25,21 @@ func (t *Tracker) Report(ctx context.Context, list []admin.Step) (a admin.StepsA
 	if err != nil || ctx.Err() != nil {
 		for i := range b.recorded {
 			if beginsWorkflow(&list[i]) {
-				t.AllowRepeat(list[i].ID)
+				t.allowRepeat(list[i].ID)
 			}
 		}
 	}
 	return a, err
+}
+
+// allowRepeat lets the workflow of a message begin again, even with [admin.Step].Once. It is for one that a failed
+// request has begun, because the repeated request would otherwise be a duplicate of itself.
+func (t *Tracker) allowRepeat(id string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if m := t.open[id]; m != nil {
+		m.repeatable = true
+	}
 }
 
 // confirmMastership fails if mastership has ended while a request was recorded. It also limits the request's permission
@@ -69,10 +79,6 @@ func (t *Tracker) record(st *admin.Step, isAwaited bool, a *admin.StepsAnswer) (
 		return t.recordStep(st, isAwaited, a)
 	case st.Phase == admin.StepStarted:
 		return t.beginWorkflow(st)
-	case isOnlyCommit(st):
-		return t.commitAll(st)
-	case isEndOfParcel(st):
-		return nil, t.endParcel(st)
 	}
 	return t.endWorkflow(st, isAwaited)
 }

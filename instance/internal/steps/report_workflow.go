@@ -13,7 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// This file translates the start and the end of a workflow. The callers of its unexported methods hold Tracker.mu.
+// This file translates the start and the end of a workflow. The callers of its methods hold Tracker.mu.
 
 // openMessage is a message whose workflow has begun and not ended.
 type openMessage struct {
@@ -30,18 +30,6 @@ type openMessage struct {
 type workflowEnd struct {
 	workflow stepName
 	phase    string
-}
-
-// AllowRepeat lets the workflows of these messages begin again, even with [admin.Step].Once. It is for those that a
-// failed request has begun, because the repeated request would otherwise be a duplicate of itself.
-func (t *Tracker) AllowRepeat(ids ...string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, id := range ids {
-		if m := t.open[id]; m != nil {
-			m.repeatable = true
-		}
-	}
 }
 
 // beginWorkflow begins an attempt. A message that is refused as done needs a commit, because its source may forget it.
@@ -136,9 +124,6 @@ func (t *Tracker) endWorkflow(st *admin.Step, isAwaited bool) (*commit, error) {
 
 	call := endOf(st, m.number, m.began)
 	call.Op = ledger.OpEnd
-	if hasOutlastedItsPermit(st) {
-		call.Mode = ledger.Interrupted
-	}
 
 	delete(t.open, st.ID)
 	answer, err := t.session.Apply(&call)

@@ -44,7 +44,8 @@ type Client struct {
 
 // New returns a client for the socket at path. It does not connect yet.
 func New(path string) *Client {
-	return &Client{path: path, patience: answerTimeout, greeting: new(stream.Greeting), http: &http.Client{
+	greeting := &stream.Greeting{OfCommandLine: true}
+	return &Client{path: path, patience: answerTimeout, greeting: greeting, http: &http.Client{
 		Transport: &http.Transport{
 			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 				return new(net.Dialer).DialContext(ctx, "unix", path)

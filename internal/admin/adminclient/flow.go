@@ -24,7 +24,14 @@ type FlowClient struct {
 	greeting stream.Greeting
 }
 
-// NewFlowClient returns a client for the socket at path. It does not connect yet.
+// Flow returns a FlowClient for the command line. Unlike that of a library, it accepts the same instances as c.
+func (c *Client) Flow() *FlowClient {
+	engine := NewFlowClient(c.path)
+	engine.greeting.OfCommandLine = true
+	return engine
+}
+
+// NewFlowClient returns a library's client for the socket at path. It does not connect yet.
 func NewFlowClient(path string) *FlowClient {
 	return &FlowClient{path: path, http: http.Client{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {

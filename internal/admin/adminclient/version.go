@@ -1,14 +1,11 @@
 package adminclient
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"strconv"
-	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
@@ -64,30 +61,16 @@ func versionRefusal(err error) error {
 // errorOf returns the error that an instance has sent with this header. If an instance of a lower level does not know
 // a part of the request, the error names both versions.
 func errorOf(p admin.Problem, h http.Header) *admin.Error {
-	level, err := strconv.Atoi(h.Get(stream.LevelHeader))
-	isUnsupported := p.State == admin.StateUnsupported
-	if err != nil {
-		isUnsupported = saysUnsupported(p.Detail)
-	}
-
-	if !isUnsupported || level >= release.Level {
+	isOlder := stream.IsBelow(h.Get(stream.LevelHeader), release.Level)
+	if p.State != admin.StateUnsupported || !isOlder {
 		return &admin.Error{Kind: p.Kind, Detail: p.Detail, Mend: p.Mend, State: p.State}
 	}
 
 	// The original kind could mean that a key or a run does not exist.
-	version := cmp.Or(h.Get(stream.VersionHeader), release.OldestVersion)
+	version := h.Get(stream.VersionHeader)
 	return &admin.Error{
 		Kind: admin.KindRefused,
 		Detail: fmt.Sprintf("the instance has interlok-ha %s, which lacks what this program of %s has requested (%s); "+
 			"upgrade interlok-ha on every machine, and restart it", version, release.Version, p.Detail),
 	}
-}
-
-// saysUnsupported reports whether the text of an error is about an unknown path, parameter or field.
-//
-// UPGRADE(0.13.0): That release does not send stateUnsupported, so only the text distinguishes these errors.
-func saysUnsupported(detail string) bool {
-	isParameter := strings.HasPrefix(detail, "the parameter ") && strings.Contains(detail, " is not known here")
-	isField := strings.HasPrefix(detail, "the body is not the JSON expected here: unknown field")
-	return isParameter || isField || strings.HasPrefix(detail, "no such path")
 }

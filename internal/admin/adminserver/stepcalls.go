@@ -2,7 +2,6 @@ package adminserver
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
@@ -32,14 +31,9 @@ func tagOf(line []byte) uint64 {
 	return tag
 }
 
-// cutCall returns the fields of a line that is a request about a delivery, or false if the line reports a step.
-func cutCall(line []byte) (fields []byte, ok bool) {
-	_, rest, _ := bytes.Cut(line, []byte{'\t'})
-	return bytes.CutPrefix(rest, []byte(stream.CallFlag+"\t"))
-}
-
 // handleCall applies a request about a delivery. It answers at once, unless the answer has to wait for a commit.
-func (s *stepStream) handleCall(line, fields []byte) {
+func (s *stepStream) handleCall(line []byte) {
+	_, fields, _ := bytes.Cut(line, []byte("\t"+stream.CallFlag+"\t"))
 	tag := tagOf(line)
 	d, offered := s.api.Steps.(sessionOpener)
 	var err error
@@ -48,7 +42,7 @@ func (s *stepStream) handleCall(line, fields []byte) {
 		err = errors.New("this instance accepts no deliveries")
 	}
 	if err != nil {
-		s.answer(tag, 0, admin.Usage(err.Error(), ""))
+		s.refuse(tag, admin.Usage(err.Error(), ""))
 		return
 	}
 
@@ -133,6 +127,10 @@ func (s *stepStream) answerCall(tag uint64, a *ledger.Answer, err error) {
 	if tag == 0 {
 		return
 	}
+	if err != nil {
+		s.refuse(tag, err)
+		return
+	}
 
 	// A long list takes milliseconds to encode, which the other answers must not wait for.
 	var list []byte
@@ -143,15 +141,12 @@ func (s *stepStream) answerCall(tag uint64, a *ledger.Answer, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	b := append(strconv.AppendUint(s.answers.text, tag, 10), '\t')
-	switch {
-	case err != nil:
-		problem, _ := json.Marshal(problemOf(err)) // a Problem contains only text and numbers
-		b = append(b, problem...)
-	case list != nil:
-		b = append(strconv.AppendInt(b, a.Left.Milliseconds(), 10), list...)
-	default:
-		b = a.AppendLine(strconv.AppendInt(b, a.Left.Milliseconds(), 10))
+	b := append(strconv.AppendUint(s.answers, tag, 10), '\t')
+	b = strconv.AppendInt(b, a.Left.Milliseconds(), 10)
+	if list != nil {
+		b = append(b, list...)
+	} else {
+		b = a.AppendLine(b)
 	}
-	s.answers.text = append(b, '\n')
+	s.answers = append(b, '\n')
 }

@@ -106,7 +106,7 @@ func checkStep(s *admin.Step) error {
 	switch {
 	case !slices.Contains(stepKinds, s.Kind):
 		return admin.Usage(fmt.Sprintf("kind is %.64q", s.Kind), "write one of: "+strings.Join(stepKinds, ", "))
-	case !slices.Contains(stepPhases, s.Phase) && (s.Phase != phaseRunning || !s.Commit):
+	case !slices.Contains(stepPhases, s.Phase):
 		return admin.Usage(fmt.Sprintf("phase is %.64q", s.Phase), "write one of: "+strings.Join(stepPhases, ", "))
 	case s.ID == "" || s.Step == "":
 		return admin.Usage("id or step is missing or empty", "")

@@ -7,117 +7,73 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
-// gatedSteps holds a step with the name "slow" until commit is closed, and is busy once for each with the name "busy".
+// gatedSteps permits each call for a minute. An effect with the name "slow" waits until commit is closed, or until its
+// session ends.
 type gatedSteps struct {
 	commit, entered chan struct{}
-
-	mu    sync.Mutex // guards the rest
-	taken []admin.Step
-	busy  bool
-}
-
-// AllowRepeat is recorded as a step with that name.
-func (g *gatedSteps) AllowRepeat(ids ...string) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, id := range ids {
-		g.taken = append(g.taken, admin.Step{ID: id, Step: "repeat"})
-	}
 }
 
 func (g *gatedSteps) Report(context.Context, []admin.Step) (admin.StepsAnswer, error) {
 	return admin.StepsAnswer{}, nil
 }
 
-func (g *gatedSteps) Record(s *admin.Step, _ bool, a *admin.StepsAnswer) (wait func(context.Context) error, _ error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-
-	g.busy = s.Step == "busy" && !g.busy
-	switch {
-	case g.busy:
-		return nil, &admin.Error{Kind: admin.KindBusy}
-	case s.Step == "done":
-		return nil, &admin.Error{Kind: admin.KindDuplicate, State: "done", Detail: `it is "done"`}
-	}
-
-	g.taken = append(g.taken, *s)
-	if s.Fence {
-		a.Fence = &admin.StepsFence{ForMs: 60_000}
-	}
-	if s.Step == "slow" {
-		return g.awaitCommit, nil
-	}
-	return nil, nil
+func (g *gatedSteps) OpenSession(int) ledger.Server {
+	return &gatedSession{g, ledger.New(new(memory.Cluster).Promote(false)).NewSession(), make(chan struct{})}
 }
 
-func (g *gatedSteps) awaitCommit(ctx context.Context) error {
-	g.entered <- struct{}{}
+type gatedSession struct {
+	*gatedSteps
+	ledger *ledger.Session
+	closed chan struct{}
+}
+
+func (s *gatedSession) Apply(c *ledger.Call) (ledger.Answer, error) {
+	if c.Effect == "slow" { // Only the ledger can make an answer that waits.
+		return s.ledger.Apply(&ledger.Call{Op: ledger.OpSignal})
+	}
+	return ledger.Answer{Left: time.Minute}, nil
+}
+
+func (s *gatedSession) Commit(all []ledger.Pending) {
+	s.entered <- struct{}{}
 	select {
-	case <-g.commit:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+	case <-s.commit:
+		all[0].Answer = ledger.Answer{Left: time.Minute}
+	case <-s.closed:
+		all[0].Err = &admin.Error{Kind: admin.KindUnavailable}
 	}
 }
 
-func (g *gatedSteps) of(id string) (steps []admin.Step) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(g.taken), func(s admin.Step) bool { return s.ID != id })
+func (s *gatedSession) Close() { close(s.closed) }
+
+// effectLine returns the line that begins an effect.
+func effectLine(tag int, name string) string {
+	c := ledger.Call{Op: ledger.OpEffect, Effect: name}
+	return fmt.Sprintf("%d\td\t%s\n", tag, c.AppendLine(nil))
 }
 
-func TestAnswerThatWaitsForACommitDelaysNoLaterReport(t *testing.T) {
+func TestAnswerThatWaitsForACommitDelaysNoLaterCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := &gatedSteps{commit: make(chan struct{}), entered: make(chan struct{}, 1)}
 		s := piped(t, g)
-
-		s.exchange(`1 wf "producer" "started" "m" "slow" "" "" "" `+"\n"+
-			`2 wf "producer" "started" "m" "running" "" "" "" `+"\n", "2", "\t60000\n")
-		if got := g.of("m"); len(got) != 2 || got[0].Step != "slow" {
-			t.Errorf("the recorded steps are %v, want both in their order", got)
-		}
+		s.exchange(effectLine(1, "slow")+effectLine(2, "quick"), "2", "\t60000\n")
 
 		close(g.commit)
 		answer, err := s.in.ReadString('\n')
 		if answer != "1\t60000\n" {
 			t.Errorf("the answer after the commit is %q, %v; want that to the first line", answer, err)
-		}
-	})
-}
-
-func TestStreamFields(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g := new(gatedSteps)
-		s := piped(t, g)
-		payload := strings.Repeat("AAAA", 80<<10)
-
-		s.exchange(`1 wor "workflow" "started" "a\u0009\"ü" "busy" "i" "" "1\u00092" `+payload+"\n", "1", "\t0\n")
-		s.exchange(`2 wc "workflow" "failed" "a\u0009\"ü" "w" "" "x\u000d" "" `+"\n", "2", "\t0\n")
-		s.exchange(`3 wo "workflow" "started" "m" "done" "" "" "" `+"\n", "3", `"state":"done"`)
-
-		const id = "a\t\"ü"
-		want := []admin.Step{
-			{
-				ID: id, Kind: admin.StepWorkflow, Step: "busy", Instance: "i", Phase: admin.StepStarted,
-				Once: true, Repeats: true, Stamp: "1\t2", Payload: payload, PayloadEncoding: admin.InBase64,
-			},
-			{ID: id, Kind: admin.StepWorkflow, Step: "w", Phase: admin.StepFailed, Error: "x\r", Commit: true},
-		}
-		if got := g.of(id); !slices.Equal(got, want) {
-			t.Errorf("the recorded steps are %.100v, want %.100v", got, want)
 		}
 	})
 }
@@ -132,7 +88,8 @@ type rawStream struct {
 func requestUpgrade(t *testing.T, path string) (_ rawStream, status int) {
 	conn := dial(t, path)
 	s := rawStream{conn, t, bufio.NewReader(conn)}
-	_, _ = io.WriteString(s, "POST /v1/steps HTTP/1.1\r\nHost: instance\r\nUpgrade: "+stream.Protocol+"\r\n\r\n")
+	_, _ = io.WriteString(s, "POST /v1/steps HTTP/1.1\r\nHost: instance\r\nUpgrade: "+stream.Protocol+"\r\n"+
+		stream.Announcement+"\r\n")
 	resp, err := http.ReadResponse(s.in, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -141,25 +98,24 @@ func requestUpgrade(t *testing.T, path string) (_ rawStream, status int) {
 	return s, resp.StatusCode
 }
 
-// exchange sends lines, and checks the next answer. Spaces stand for tabs.
+// exchange sends lines, and checks the next answer.
 func (s rawStream) exchange(lines, tag, want string) {
 	s.t.Helper()
-	_, _ = io.WriteString(s, strings.ReplaceAll(lines, " ", "\t"))
+	_, _ = io.WriteString(s, lines)
 	if line, err := s.in.ReadString('\n'); !strings.HasPrefix(line, tag+"\t") || !strings.Contains(line, want) {
 		s.t.Errorf("%.80q has the answer %q, %v; want %s and %q", lines, line, err, tag, want)
 	}
 }
 
-// A bad line is refused alone, and a fence that waits is refused when the instance stops.
+// A bad line is refused alone, and a call that waits is refused when the instance stops.
 func TestStreamLines(t *testing.T) {
 	g := &gatedSteps{entered: make(chan struct{}, 1)}
 	path, stop := serve(t, newFakeNode(), func(s *Server) { s.cfg.Steps = g })
 	s, _ := requestUpgrade(t, path)
-	s.exchange("\n", "0", "not a step")
-	s.exchange(`1 x "service" "started" "m" "s" "" "" "" `+"\n", "1", "flag 'x'")
-	s.exchange(`2  "workflow" "started" "m" "s" "" "" "" `+strings.Repeat("A", 3*maxStepsBody)+"\n", "2", "too-large")
-	s.exchange(`3 wf "producer" "started" "m" "slow" "" "" "" `+"\n"+
-		`4 wf "producer" "started" "n" "p" "" "" "" `+"\n", "4", "\t60000\n")
+	s.exchange("\n", "0", `"kind":"usage"`)
+	s.exchange(effectLine(1, ""), "1", `"kind":"usage"`)
+	s.exchange(effectLine(2, strings.Repeat("A", 3*maxStepsBody)), "2", "too-large")
+	s.exchange(effectLine(3, "slow")+effectLine(4, "quick"), "4", "\t60000\n")
 	if err := stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -198,8 +154,7 @@ func TestStreamHoldsLittle(t *testing.T) {
 		s := piped(t, g)
 		go func() {
 			for i := 1; i <= lines; i++ {
-				line := fmt.Sprintf(`%d|wf|"producer"|"started"|"%[1]d"|"slow"|""|""|""|`+"\n", i)
-				_, _ = s.Write(withTabs(line))
+				_, _ = io.WriteString(s, effectLine(i, "slow"))
 			}
 		}()
 		synctest.Wait()
@@ -212,22 +167,6 @@ func TestStreamHoldsLittle(t *testing.T) {
 			if line, err := s.in.ReadString('\n'); !strings.HasSuffix(line, "\t60000\n") {
 				t.Fatalf("an answer is %q, %v", line, err)
 			}
-		}
-	})
-}
-
-// A program that is gone before it has the answer has not begun its workflow, so the next delivery is no duplicate.
-func TestStreamUndeliveredStart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g := new(gatedSteps)
-		s := piped(t, g)
-		s.exchange(`1 wo "workflow" "started" "answered" "w" "" "" "" `+"\n", "1", "\t0\n")
-		_, _ = io.WriteString(s, strings.ReplaceAll(`2 wo "workflow" "started" "m" "w" "" "" "" `+"\n", " ", "\t"))
-		synctest.Wait()
-		s.Close()
-		synctest.Wait()
-		if got := g.of("m"); len(got) != 2 || got[1].Step != "repeat" || len(g.of("answered")) != 1 {
-			t.Errorf("recorded: %v", g.taken)
 		}
 	})
 }

@@ -5,15 +5,17 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
+	"github.com/interlok-ha/interlok-ha/internal/release"
 )
 
 // admitProgram announces the release of the instance in the response. It returns an error if the request comes from a
 // program that is too old. A client that announces no level, such as curl, is admitted.
 func admitProgram(w http.ResponseWriter, r *http.Request) error {
 	admin.AnnounceRelease(w.Header())
-	if !stream.IsTooOld(r.Header.Get(stream.LevelHeader)) && !isWorkerBefore040(r) {
+	level := r.Header.Get(stream.LevelHeader)
+	isTooOld := stream.IsBelow(level, release.OldestLevel) || (level == "" && isFromLibrary(r))
+	if !isTooOld {
 		return nil
 	}
 
@@ -21,15 +23,16 @@ func admitProgram(w http.ResponseWriter, r *http.Request) error {
 	return &admin.Error{Kind: admin.KindRefused, Detail: stream.OldProgram(r.Header.Get(stream.VersionHeader)).Error()}
 }
 
-// isWorkerBefore040 reports whether package flow or the Python package of release 0.2.0 or 0.3.0 requests tasks. All
-// later ones send flowapi.TasksHeader. Any other program before 0.13.0 begins with the same requests as one of 0.13.0.
-//
-// UPGRADE(0.13.0): The programs of that release announce no level, so a missing level is no sign of an earlier one.
-func isWorkerBefore040(r *http.Request) bool {
-	if r.URL.Path != admin.FlowWork || r.Header.Get(flowapi.TasksHeader) != "" {
-		return false
+// isFromLibrary reports whether a request has the headers of package flow, package profiler or the Python package. Such
+// a library is too old if it announces no level.
+func isFromLibrary(r *http.Request) bool {
+	if agent := r.UserAgent(); agent != "" {
+		return agent == admin.FlowUserAgent
 	}
-	return r.UserAgent() == admin.FlowUserAgent || (isFromPythonPackage(r) && r.UserAgent() == "")
+
+	isOfPython := isFromPythonPackage(r) && strings.HasPrefix(r.URL.Path, "/v1/flow/")
+	opensStream := strings.HasPrefix(r.Header.Get("Upgrade"), "interlok-ha-steps/")
+	return isOfPython || opensStream
 }
 
 // unsupported returns the error for a parameter or a field that the instance does not know.

@@ -20,12 +20,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/release"
 )
 
-// The OpenAPI documents of two releases, reduced to what the greeting reads.
-const (
-	documentOf0120 = `{"openapi": "3"}`
-	documentOf0130 = `{"openapi": "3", "name": "serviceWaitMs"}`
-)
-
 // otherRelease plays an instance of another release.
 type otherRelease struct {
 	level    string // level is empty for a release that announces none.
@@ -67,10 +61,10 @@ func (o *otherRelease) requested() []string {
 	return slices.Clone(o.paths)
 }
 
-// callsTo returns a call of a Client and one of a FlowClient, each by its path.
+// callsTo returns two calls of the command line, each by its path.
 func callsTo(t *testing.T, h http.Handler) map[string]func() error {
 	client := clientOf(t, h)
-	engine := adminclient.NewFlowClient(client.Path())
+	engine := client.Flow()
 	t.Cleanup(engine.CloseIdleConnections)
 
 	return map[string]func() error{
@@ -84,11 +78,10 @@ func callsTo(t *testing.T, h http.Handler) map[string]func() error {
 
 func TestClientsSendNoWorkToAnInstanceThatIsTooOld(t *testing.T) {
 	for version, instance := range map[string]*otherRelease{
-		"0.12.0":        {version: "0.12.0", document: documentOf0120},
-		"before 0.13.0": {document: documentOf0120},
-		"0.12.1":        {level: "12", version: "0.12.1", document: documentOf0130},
+		"before " + release.OldestVersion: {document: `{"openapi": "3"}`},
+		"0.12.1":                          {level: "12", version: "0.12.1"},
 	} {
-		want := "the instance has interlok-ha " + version + ", but this program has " + release.Version
+		want := "the instance has interlok-ha " + version + ", which is too old"
 		for path, call := range callsTo(t, instance) {
 			if err := call(); admin.KindOf(err) != admin.KindRefused || !strings.HasPrefix(err.Error(), want) {
 				t.Errorf("%s: the error is %v, want a refusal with %q", path, err, want)
@@ -104,8 +97,22 @@ func TestClientsSendNoWorkToAnInstanceThatIsTooOld(t *testing.T) {
 	}
 }
 
+func TestLibrarySendsNoWorkToAnInstanceOfTheLastRelease(t *testing.T) {
+	instance := &otherRelease{level: strconv.Itoa(release.Level - 1), version: release.OldestVersion}
+	engine := adminclient.NewFlowClient(clientOf(t, instance).Path())
+	t.Cleanup(engine.CloseIdleConnections)
+
+	err := engine.Start(t.Context(), flowapi.Run{Workflow: "w", ID: "1"})
+	if !strings.Contains(fmt.Sprint(err), "upgrade the instances first") {
+		t.Errorf("the error is %v, want one that says to upgrade the instances first", err)
+	}
+	if got := instance.requested(); !slices.Equal(got, []string{stream.GreetingPath}) {
+		t.Errorf("the requests are %q, want only the greeting", got)
+	}
+}
+
 func TestClientsGreetAnAcceptedInstanceOnce(t *testing.T) {
-	for _, instance := range []*otherRelease{{document: documentOf0130}, {level: "13"}, {level: "99"}} {
+	for _, instance := range []*otherRelease{{level: strconv.Itoa(release.OldestLevel)}, {level: "99"}} {
 		var want []string
 		for path, call := range callsTo(t, instance) {
 			if err := errors.Join(call(), call()); err != nil {
@@ -125,19 +132,16 @@ func TestUnsupportedRequestNamesBothVersions(t *testing.T) {
 		level, detail, state string
 		namesVersions        bool
 	}{
-		{"", "no such path: /v1/later", "", true},
-		{"", `the parameter "later" is not known here, or is given twice`, "", true},
-		{"", `the body is not the JSON expected here: unknown field "later"`, "", true},
-		{"", "no such key", "", false},
-		{"13", "any text", admin.StateUnsupported, true},
+		{strconv.Itoa(release.OldestLevel), "no such key", "", false},
+		{strconv.Itoa(release.OldestLevel), "any text", admin.StateUnsupported, true},
 		{strconv.Itoa(release.Level), "no such path: /v1/later", admin.StateUnsupported, false},
 	} {
 		problem := &admin.Error{Kind: admin.KindUnknown, Detail: tt.detail, State: tt.state}
-		instance := &otherRelease{level: tt.level, version: "0.13.0", document: documentOf0130, problem: problem}
+		instance := &otherRelease{level: tt.level, version: "0.1.2", problem: problem}
 
 		for path, call := range callsTo(t, instance) {
 			err := call()
-			hasBoth := strings.Contains(fmt.Sprint(err), "0.13.0, which lacks what this program of "+release.Version)
+			hasBoth := strings.Contains(fmt.Sprint(err), "0.1.2, which lacks what this program of "+release.Version)
 			if hasBoth != tt.namesVersions || (admin.KindOf(err) == admin.KindRefused) != tt.namesVersions {
 				t.Errorf("%+v: %s fails with %v of the kind %q", tt, path, err, admin.KindOf(err))
 			}
@@ -149,21 +153,24 @@ func TestInstanceRefusesOnlyProgramsThatAreSurelyTooOld(t *testing.T) {
 	const (
 		ofGo     = "POST " + admin.FlowWork + " HTTP/1.1\nHost: instance\nUser-Agent: interlok-ha-flow\n"
 		ofPython = "POST " + admin.FlowWork + " HTTP/1.0\nHost: instance\n"
-		tasks    = "Interlok-Tasks: given-up\n"
+		ofSteps  = "POST /v1/steps HTTP/1.1\nHost: instance\n"
 		status   = "GET /v1/status HTTP/1.1\nHost: instance\n"
+		unknown  = "before " + release.OldestVersion
 	)
+	oldest := fmt.Sprintf("Interlok-Ha-Level: %d\n", release.OldestLevel)
 	for request, version := range map[string]string{
-		status:                             "",
-		status + "Interlok-Ha-Level: 13\n": "",
+		status:          "",
+		status + oldest: "",
 		status + "Interlok-Ha-Level: 12\nInterlok-Ha-Version: 0.12.1\n": "0.12.1",
 
-		ofGo:                            "before 0.13.0",
-		ofPython:                        "before 0.13.0",
-		ofGo + tasks:                    "",
-		ofPython + tasks:                "",
+		ofGo:                            unknown,
+		ofPython:                        unknown,
+		ofGo + oldest:                   "",
+		ofPython + oldest:               "",
 		ofPython + "User-Agent: curl\n": "",
 
-		"POST " + admin.FlowStart + " HTTP/1.0\nHost: instance\n": "",
+		ofSteps: "",
+		ofSteps + "Upgrade: interlok-ha-steps/1\n": unknown,
 	} {
 		r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(request + "\n")))
 		if err != nil {
@@ -204,10 +211,8 @@ func TestPythonAndJavaHaveTheValuesOfPackageRelease(t *testing.T) {
 		}
 
 		for name, value := range map[string]any{
-			"VERSION":        release.Version,
-			"LEVEL":          release.Level,
-			"OLDEST_VERSION": release.OldestVersion,
-			"OLDEST_LEVEL":   release.OldestLevel,
+			"VERSION": release.Version,
+			"LEVEL":   release.Level,
 		} {
 			if want := fmt.Sprintf(format, name, value); !strings.Contains(string(source), want) {
 				t.Errorf("%s lacks %q", file, want)

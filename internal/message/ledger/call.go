@@ -53,7 +53,7 @@ const (
 	Completed Mode = "completed"
 	Failed    Mode = "failed"    // another try may succeed
 	Permanent Mode = "permanent" // it has failed permanently
-	Unknown   Mode = "unknown"   // the effect has run, but its result cannot be stored
+	Unknown   Mode = "unknown"   // the effect has run, but its result cannot be stored, so its message is given up
 	Withdrawn Mode = "withdrawn" // the effect has not run after all
 )
 
@@ -129,10 +129,6 @@ type Call struct {
 	// Incomplete concerns the inner deliveries, which are the calls of Deliver inside the handler. With a completed
 	// effect it says that one inside that effect is unfinished, and with OpEnd that the cluster has refused one.
 	Incomplete bool
-	// GivesUp comes with the mode Unknown, and asks to give the message up.
-	//
-	// UPGRADE(0.13.0): A library of that release does not set it, and goes on with its handler.
-	GivesUp bool
 	// Exhausted says that this delivery has failed, and that the source will not deliver the message again.
 	Exhausted bool
 	// Counts says that the handler has failed by itself, and was not cut off. Such an attempt counts towards the limit

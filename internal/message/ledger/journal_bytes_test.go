@@ -115,8 +115,8 @@ var lines = map[string]*Call{
 	"effect-end\t7\tcompleted\t\"ship\"\t\"1\"\t\"(inner delivery)\"\t\"\"\t0\t": {
 		Op: OpEffectEnd, Delivery: 7, Mode: Completed, Effect: "ship", EffectID: "1", Incomplete: true,
 	},
-	"effect-end\t7\tunknown\t\"list\"\t\"\"\t\"large\"\t\"give-up\"\t0\t": {
-		Op: OpEffectEnd, Delivery: 7, Mode: Unknown, Effect: "list", Error: "large", GivesUp: true,
+	"effect-end\t7\tunknown\t\"list\"\t\"\"\t\"large\"\t\"\"\t0\t": {
+		Op: OpEffectEnd, Delivery: 7, Mode: Unknown, Effect: "list", Error: "large",
 	},
 	"step\t7\tservice\t\"check\"\t\"3\"\t\"\"\t\"\"\t0\t": {
 		Op: OpStep, Delivery: 7, Mode: "service", Step: "check", Run: "3",

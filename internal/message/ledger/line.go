@@ -62,11 +62,8 @@ const (
 	retainedMarker = "retained"
 )
 
-// These are the stamps of an OpEffectEnd with Call.NotCalled or Call.GivesUp.
-const (
-	notCalledMarker = "not-called"
-	givesUpMarker   = "give-up"
-)
+// notCalledMarker is the stamp of an OpEffectEnd with Call.NotCalled.
+const notCalledMarker = "not-called"
 
 // packed contains the fields of a line whose meaning depends on the operation.
 type packed struct {
@@ -94,8 +91,6 @@ func (c *Call) pack() packed {
 	case OpEffect, OpEffectEnd, OpEach:
 		if c.Digest != 0 {
 			p.stamp = strconv.FormatUint(c.Digest, 16)
-		} else if c.GivesUp {
-			p.stamp = givesUpMarker
 		} else if c.NotCalled {
 			p.stamp = notCalledMarker
 		}
@@ -161,7 +156,6 @@ func (c *Call) unpack(p *packed) {
 			c.Digest, _ = strconv.ParseUint(p.stamp, 16, 64) // any other stamp is ignored
 		}
 		c.NotCalled = p.stamp == notCalledMarker
-		c.GivesUp = p.stamp == givesUpMarker
 		c.Effect = p.name
 		c.EffectID = p.id
 		c.Took = p.time
@@ -294,9 +288,6 @@ func (c *Call) setPayload(field []byte) error {
 	case err != nil:
 		return errors.New("the payload is not base64")
 	case len(payload) == 0:
-		if c.Op == OpSource {
-			c.splitRemedy()
-		}
 		return nil
 	case c.Op == OpSource:
 		var source sourcePayload

@@ -43,13 +43,6 @@ func (r *Remote) Call(c Call) (a Answer, err error) {
 		r.stopRenewing()
 	}
 
-	if c.IsReport() && !r.stream.HasLevel() {
-		return Answer{}, ErrOldInstance
-	}
-	if c.Op == OpSource && !r.stream.HasLevel() {
-		c.joinRemedy()
-	}
-
 	a, err = r.exchange(&c)
 	grantsPermission := c.Op == OpBegin || c.Op == OpEffect || c.Op == OpPublish
 	if err != nil || a.State != "" || !grantsPermission {

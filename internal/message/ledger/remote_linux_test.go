@@ -40,7 +40,6 @@ func dialScript(t *testing.T, script ...string) *ledger.Remote {
 			line, _ := in.ReadString('\n')
 			tag, call, _ := strings.Cut(line, "\td\t")
 			op, answer, _ := strings.Cut(step, " ")
-			call = strings.ReplaceAll(call, "; ", ";") // In a script, a space ends the expected fields.
 			if !strings.HasPrefix(call, op+"\t") {
 				t.Errorf("the instance got %q at the step %q", call, step)
 				return
@@ -136,17 +135,6 @@ func TestRemoteRenewsNothingThatHasNotBegun(t *testing.T) {
 	}
 	if _, err := s.callRemote(r, "begin"); !ledger.IsBeforeSignal(err) {
 		t.Errorf("the refusal of a stop became %v", err)
-	}
-}
-
-// The script's instance announces no level in its answer to the upgrade, like one of 0.13.0.
-func TestRemoteSendsAnInstanceWithoutALevelOneSentence(t *testing.T) {
-	r := dialScript(t, "source\t0\treading\t\"w\"\t\"file:///in\"\t\"grown;resend\" 0")
-	source := ledger.Call{Op: ledger.OpSource, Mode: ledger.Reading, Workflow: "w", Brokers: "file:///in"}
-	source.Advice = "grown"
-	source.Remedy = "resend"
-	if _, err := r.Call(source); err != nil {
-		t.Errorf("the call fails: %v", err)
 	}
 }
 

@@ -1,7 +1,5 @@
 package ledger
 
-import "errors"
-
 // MaxReported limits the id of a reported message or a parcel, and the name of its workflow or step, in bytes.
 const MaxReported = 1 << 10
 
@@ -44,12 +42,6 @@ type Replicated interface {
 // Interrupted is the mode of OpEnd for a reported message that has failed through the cluster's fault. It stays in
 // flight.
 const Interrupted Mode = "interrupted"
-
-// ErrOldInstance is the error for a reported message under an instance that lacks the calls for it.
-//
-// UPGRADE(0.13.0): Only that release lacks them.
-var ErrOldInstance = errors.New("the instance runs 0.13.0, which cannot record this program's workflows; " +
-	"upgrade the instance first")
 
 // IsReport reports whether the call begins a reported message.
 func (c *Call) IsReport() bool { return c.Op == OpBegin && (c.Mode == Again || c.Mode == Once) }

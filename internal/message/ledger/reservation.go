@@ -35,12 +35,6 @@ type reservation struct {
 
 	// marks counts the entries of Effects that only store the decision for an undo.
 	marks int
-	// missesUndos says that an earlier delivery has called profiler.Undo, and that the program has not yet confirmed in
-	// this delivery that it knows of that undo.
-	//
-	// UPGRADE(0.13.0): A library of that release announces no level. Only its confirmation distinguishes it from one of
-	// 0.5.0, which has to be refused, because it could ship an order that was refunded.
-	missesUndos bool
 	// unreached contains the effects that earlier deliveries have left without an outcome, and that this one has not
 	// run.
 	unreached map[effectName]bool
@@ -151,7 +145,6 @@ func reserve(rec Record, c *Call, term uint64) *reservation {
 	}
 	for _, undo := range r.Undos() {
 		r.resultBytes -= len(undo.Result) // undos do not count towards the limit of results
-		r.missesUndos = true
 	}
 	return r
 }

@@ -34,7 +34,6 @@ func (s *scene) callOf(c command) ledger.Call {
 		call.Effect, call.EffectID, _ = strings.Cut(c.word(0), "/")
 		call.Mode, call.Error, call.Result = c.mode(1), o["error"], []byte(o["result"])
 		call.NotCalled = c.word(2) == "not-called"
-		call.GivesUp = c.word(2) == "give-up"
 		call.Digest = c.number("digest")
 		call.Incomplete = c.word(2) == "incomplete"
 		if undo, ok := strings.CutPrefix(call.Effect, "mark:"); ok {

@@ -405,15 +405,12 @@ func (s *Session) applyInDelivery(c *Call) (Answer, error) {
 	case OpInner:
 		return l.noteInner(r, c)
 	case OpEffectEnd:
-		if IsMark(c.Effect, c.EffectID) {
-			r.missesUndos = false
-		}
 		if !r.endEffect(c) {
 			return Answer{}, nil
 		}
 		r.endPart(c)
 		r.noteIncompleteEffect(c)
-		if c.GivesUp {
+		if c.Mode == Unknown {
 			r.giveUpForResult(c.Error)
 		}
 		if len(r.running) == 0 && len(r.Effects) <= manyEffects { // parallel effects share a write
@@ -444,8 +441,6 @@ func (s *Session) permit(r *reservation, c *Call) (Answer, error) {
 		return Answer{State: Cancelled}, nil
 	case c.Op == OpRenew:
 		return Answer{Left: left}, nil
-	case r.isAbandoned(c):
-		return Answer{}, l.target.Aim(errUndoUnsupported)
 	}
 
 	// A planned stop still permits the entry that stores the decision for an undo, because the next master has to know
@@ -482,7 +477,7 @@ func (s *Session) end(r *reservation, c *Call) (Answer, error) {
 	l := s.ledger
 	r.current() // The outcome depends on the checkpoints.
 
-	a := Answer{term: r.term, refusal: cmp.Or(r.failIfUndoIgnored(c, l.target), r.failIfPartsRemain(c, l.target))}
+	a := Answer{term: r.term, refusal: cmp.Or(r.failIfUndoIgnored(c), r.failIfPartsRemain(c, l.target))}
 	l.noteIfEndsUnseen(r, c)
 	missing, lacksInner := l.missingInner(r, c)
 

@@ -22,10 +22,6 @@ const (
 // ErrUndoOwed is wrapped by the error of a delivery that an undo keeps from ending.
 var ErrUndoOwed = errors.New("an undo is owed")
 
-var errUndoUnsupported = shell.Errorf("an earlier delivery has begun to undo the message, and this build of the "+
-	"program does not know profiler.Undo; run the newer build again, or end the message with %s",
-	shell.Interlok("messages cancel ID"))
-
 // MarkOf returns the entry, called a mark, which records in a journal that the effect with this name and id is an undo.
 // It has the form of a completed effect.
 func MarkOf(name, id string) Result {
@@ -108,33 +104,21 @@ func (r *Record) checkReplaceable() error {
 		"which lets the new message run", name, cancel)
 }
 
-// isAbandoned reports whether the effect of a call must not begin. That is so if an earlier delivery has begun to undo
-// the message, and the present build of the program does not know of undos. Such a program may still call one of the
-// undos as a plain effect, and that may run, as may a nested effect.
-func (r *reservation) isAbandoned(c *Call) bool {
-	return r.missesUndos && c.Mode != Nested && !r.isUndo(effectName{c.Effect, c.EffectID})
-}
-
-// failIfUndoIgnored handles a delivery that wants to end its message although an undo is still to run, or that reports
-// success without knowing of the message's undos. It turns that end into a failure, and returns why. Package profiler
-// sends no such end, but a program does that was rolled back to a version without the undo.
-func (r *reservation) failIfUndoIgnored(end *Call, target shell.Target) error {
-	r.Owed = ""
+// failIfUndoIgnored handles a delivery that wants to end its message although an undo is still to run. It turns that
+// end into a failure, and returns why. Package profiler sends no such end.
+func (r *reservation) failIfUndoIgnored(end *Call) error {
 	if end.Mode == Failed {
 		r.Owed = end.Owed
 		return nil
 	}
 
-	var err error
+	r.Owed = "" // OwedUndo would return it.
 	r.Owed = r.OwedUndo()
-	switch {
-	case r.Owed != "":
-		err = fmt.Errorf("%w: the handler has not called %q again", ErrUndoOwed, r.Owed)
-	case r.missesUndos && end.Mode == Completed:
-		err = target.Aim(errUndoUnsupported)
-	default:
+	if r.Owed == "" {
 		return nil
 	}
+
+	err := fmt.Errorf("%w: the handler has not called %q again", ErrUndoOwed, r.Owed)
 	end.Mode = Failed
 	end.Error = err.Error()
 	return err

@@ -51,11 +51,6 @@ func OpenCalls(socket string) (Calls, error) {
 	}
 }
 
-// HasLevel reports whether the instance has announced a level.
-//
-// UPGRADE(0.13.0): That release announces none, and refuses the fields that were added since.
-func (c Calls) HasLevel() bool { return c.s.hasLevel }
-
 // Request sends a call, whose fields the given function appends, and waits for the answer. It returns the time for
 // which the answer permits work, and the rest of the answer. A paced call first waits while [maxUnread] other paced
 // calls are on their way.

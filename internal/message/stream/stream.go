@@ -8,7 +8,6 @@ import (
 	"os"
 	"runtime"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 )
@@ -39,7 +38,6 @@ var ErrOtherUser = errors.New("the instance accepts reports only from its own us
 type stream struct {
 	socket     string
 	conn       *os.File
-	hasLevel   bool          // hasLevel is true if the answer to the upgrade has announced a level.
 	period     time.Duration // The instance counts as gone after maxSilentPeriods of these without an answer.
 	wake       chan struct{} // wake receives a value when lines are to be written, and is closed at the end.
 	gone       chan struct{} // gone is closed when the stream has ended.
@@ -78,7 +76,7 @@ func upgrade(socket string) error {
 		return nil
 	}
 
-	conn, hasLevel, err := handshake(socket)
+	conn, err := handshake(socket)
 	mu.Lock()
 	defer mu.Unlock()
 	if err != nil {
@@ -87,19 +85,18 @@ func upgrade(socket string) error {
 	}
 
 	streams[socket] = startStream(socket, conn, answerTimeout)
-	streams[socket].hasLevel = hasLevel
 	return nil
 }
 
 // handshake requests the upgrade. The instance sends nothing after its answer until it has received a line.
-func handshake(socket string) (_ *os.File, hasLevel bool, _ error) {
+func handshake(socket string) (*os.File, error) {
 	if err := Greet(context.Background(), socket); err != nil {
-		return nil, false, err
+		return nil, err
 	}
 
 	conn, err := dial(socket)
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
 
 	_ = conn.SetReadDeadline(time.Now().Add(answerTimeout)) // only a closed file causes an error
@@ -109,13 +106,13 @@ func handshake(socket string) (_ *os.File, hasLevel bool, _ error) {
 	h, err := readHeader(bufio.NewReader(conn))
 	if err == nil && h.status == 403 {
 		conn.Close()
-		return nil, false, ErrOtherUser
+		return nil, ErrOtherUser
 	}
 	if err != nil || h.status != 101 {
 		conn.Close()
-		return nil, false, errNoUpgrade
+		return nil, errNoUpgrade
 	}
-	return conn, h.fields[strings.ToLower(LevelHeader)] != "", nil
+	return conn, nil
 }
 
 // startStream starts the goroutines that write and read an upgraded connection.

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -15,8 +14,8 @@ import (
 )
 
 // This file has the rule by which an instance and a program decide whether they work together, for all clients in Go.
-// Each side announces its release in two headers, and refuses the other if that is older than release.OldestLevel.
-// PROTOCOL.md §12.1 describes it.
+// Each side announces its release in two headers. An instance refuses a program that is older than release.OldestLevel,
+// and a library refuses an instance that is older than itself. PROTOCOL.md §12.1 describes it.
 
 // These headers announce the release of a program in a request, and that of an instance in a response.
 const (
@@ -39,24 +38,23 @@ func (e VersionError) Error() string { return string(e) }
 
 // OldProgram returns the error with which an instance refuses a program. version is empty if it is not known.
 func OldProgram(version string) error {
-	return tooOld("the program", version, "the instance", "upgrade the program's library, jar or command line")
+	return VersionError("the program has interlok-ha " + orBeforeOldest(version) + ", but the instance has " +
+		release.Version + " and works only with " + release.OldestVersion + " or later; " +
+		"upgrade the program's library, jar or command line")
 }
 
 // oldInstance returns the error with which a program refuses an instance. version is empty if it is not known.
 func oldInstance(version string) error {
-	return tooOld("the instance", version, "this program", "upgrade interlok-ha on every machine, and restart it")
+	return VersionError("the instance has interlok-ha " + orBeforeOldest(version) + ", which is too old for this " +
+		"program; upgrade the instances first, and then the programs")
 }
 
-func tooOld(older, version, newer, remedy string) error {
-	return VersionError(older + " has interlok-ha " + cmp.Or(version, "before "+release.OldestVersion) +
-		", but " + newer + " has " + release.Version + " and works only with " + release.OldestVersion + " or later; " +
-		remedy)
-}
+func orBeforeOldest(version string) string { return cmp.Or(version, "before "+release.OldestVersion) }
 
-// IsTooOld reports whether the value of a [LevelHeader] is a level with which this build does not work.
-func IsTooOld(level string) bool {
-	n, err := strconv.Atoi(level)
-	return err == nil && n < release.OldestLevel
+// IsBelow reports whether the value of a [LevelHeader] is a lower level than the given one.
+func IsBelow(header string, level int) bool {
+	n, err := strconv.Atoi(header)
+	return err == nil && n < level
 }
 
 // Response is an instance's answer to a GET request.
@@ -67,7 +65,13 @@ type Response struct {
 }
 
 // Greeting applies the rule to one instance. It is safe for concurrent use.
-type Greeting struct{ isAccepted atomic.Bool }
+type Greeting struct {
+	// OfCommandLine accepts an instance of the last release too, because an operator has to drain and inspect it after
+	// the package has replaced the command.
+	OfCommandLine bool
+
+	isAccepted atomic.Bool
+}
 
 // Check returns a [VersionError] if this program and the instance do not work together, or else any error of get, which
 // sends a GET request with the two headers. Once the instance is accepted, Check sends nothing.
@@ -76,40 +80,27 @@ func (g *Greeting) Check(get func(path string) (Response, error)) error {
 		return nil
 	}
 
+	needed := release.Level
+	if g.OfCommandLine {
+		needed = release.OldestLevel
+	}
+
 	answer, err := get(GreetingPath)
 	switch {
 	case err != nil:
 		return err
 	case answer.Status == 409:
 		return VersionError(parseResult(answer.Body).Detail)
-	case IsTooOld(answer.Level):
+	case IsBelow(answer.Level, needed):
 		return oldInstance(answer.Version)
-	case answer.Level == "":
-		return g.checkUnannounced(answer.Body, get)
+	case answer.Level == "" && bytes.Contains(answer.Body, []byte(`"openapi"`)):
+		return oldInstance("")
+	case answer.Level == "": // An instance that is stopping sends an empty answer.
+		return nil
 	}
 
 	g.isAccepted.Store(true)
 	return nil
-}
-
-// checkUnannounced applies the rule to an instance that has answered with this document, and without a level.
-//
-// UPGRADE(0.13.0): That release announces no level, and inside package ha its status has no version. Its OpenAPI
-// document distinguishes it from all earlier ones, because it has added the parameter serviceWaitMs.
-func (g *Greeting) checkUnannounced(document []byte, get func(path string) (Response, error)) error {
-	if !bytes.Contains(document, []byte(`"openapi"`)) { // An instance that is stopping sends an empty answer.
-		return nil
-	}
-	if bytes.Contains(document, []byte(`"serviceWaitMs"`)) {
-		g.isAccepted.Store(true)
-		return nil
-	}
-
-	// After an error, the message lacks only the number of the version.
-	var status struct{ Instance struct{ Version string } }
-	answer, _ := get("/v1/status")
-	_ = json.Unmarshal(answer.Body, &status)
-	return oldInstance(status.Instance.Version)
 }
 
 // greetings has a *Greeting for each socket.

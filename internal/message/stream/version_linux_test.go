@@ -5,9 +5,11 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -25,19 +27,19 @@ func serveAll(t *testing.T, h http.HandlerFunc) string {
 
 func TestNothingIsSentToAnInstanceThatDoesNotWorkWithTheProgram(t *testing.T) {
 	for _, tt := range []struct {
-		status         int
-		greeting, want string
+		status                int
+		level, greeting, want string
 	}{
-		{http.StatusOK, `{"openapi": "3"}`, "the instance has interlok-ha 0.12.0, but this program has"},
-		{http.StatusConflict, `{"detail": "the program is too old"}`, "the program is too old"},
+		{http.StatusOK, "", `{"openapi": "3"}`, "the instance has interlok-ha before " + release.OldestVersion},
+		{http.StatusOK, strconv.Itoa(release.Level - 1), `{}`, "upgrade the instances first"},
+		{http.StatusConflict, "", `{"detail": "the program is too old"}`, "the program is too old"},
 	} {
 		socket := serveAll(t, func(w http.ResponseWriter, r *http.Request) {
 			switch r.URL.Path {
 			case GreetingPath:
+				w.Header().Set(LevelHeader, tt.level)
 				w.WriteHeader(tt.status)
 				fmt.Fprint(w, tt.greeting)
-			case "/v1/status":
-				fmt.Fprint(w, `{"instance": {"version": "0.12.0"}}`)
 			default:
 				t.Errorf("the instance has received a request for %s", r.URL.Path)
 			}

@@ -33,7 +33,7 @@ final class Reports {
   private static final String IDLE = "[{\"id\":\"interlok-ha-profiler/idle\",\"kind\":\"workflow\","
       + "\"step\":\"interlok-ha-profiler\",\"phase\":\"completed\"}]";
 
-  /** UPGRADE(0.13.0): An instance of that release commits the start of a producer only with these fields. */
+  /** With these fields the instance refuses a producer whose workflow it lacks, and needs no slave to permit it. */
   private static final String FENCE = ",\"fence\":true,\"alone\":true";
 
   private static final Object LOCK = new Object(); // It guards the fields below and all outboxes.
