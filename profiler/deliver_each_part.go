@@ -147,7 +147,8 @@ type keylessPartKey struct{}
 func (k *keyless) tryPart(ctx context.Context, it *item, fn func(ctx context.Context, key string) error) error {
 	key := k.beginEffect(ctx, it.name, it.id())
 	outer, _ := ctx.Value(keylessPartKey{}).(string)
-	return fn(context.WithValue(ctx, keylessPartKey{}, outer+it.innerPrefix()), key)
+	ctx = context.WithValue(ctx, keylessPartKey{}, outer+it.innerPrefix())
+	return delivery.AwaitSends(ctx, func(ctx context.Context) error { return fn(ctx, key) })
 }
 
 // roomOf implements partOwner, so that a request stops after as many rejections without a key as with one.

@@ -3,7 +3,7 @@
 //
 // [Consume] is a whole consumer: it skips what is done, retries in order, and commits the offsets. To produce from its
 // handler, call [Produce] or the client's ProduceSync inside a profiler.Effect. The client's own Produce does not wait
-// for the broker, and drops an unsent record when the context of the effect or the handler ends.
+// for the broker, so it needs [NewHook], or an unsent record is dropped when the context of the effect ends.
 //
 // [Produce] produces records as one step and waits for them. [NewHook] reports all records that a client produces.
 //

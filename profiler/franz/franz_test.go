@@ -111,9 +111,6 @@ func TestProduce(t *testing.T) {
 	if err := Produce(ctx, step, cl, a, b); err != nil || a.Offset+b.Offset != 1 {
 		t.Errorf("%v, offsets %d and %d", err, a.Offset, b.Offset)
 	}
-	if a.Context != ctx {
-		t.Error("the record has not the caller's context")
-	}
 	refuse(c, kerr.MessageTooLarge)
 	err := Produce(ctx, step, cl, &kgo.Record{Topic: "out"})
 	if !errors.Is(err, kerr.MessageTooLarge) {

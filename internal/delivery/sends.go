@@ -1,0 +1,125 @@
+package delivery
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/interlok-ha/interlok-ha/internal/failure"
+)
+
+// Some clients return before they have sent anything, as the Produce of Kafka does. Our hook in such a client registers
+// each send here, so that the effect or handler which has begun it does not complete without it.
+
+// Send is something that a client is sending in the background.
+type Send struct {
+	owner *sender
+	// hasten makes the client send at once, and returns when it has done so or ctx has ended. It may be nil.
+	hasten func(ctx context.Context)
+
+	// err is the outcome. It is set before ended is closed.
+	err   error
+	ended chan struct{}
+}
+
+// sender is the context of a function whose sends are awaited.
+type sender struct {
+	context.Context
+
+	mu   sync.Mutex // guards open
+	open map[*Send]bool
+}
+
+type sendsKey struct{}
+
+func (s *sender) Value(key any) any {
+	if key == (sendsKey{}) {
+		return s
+	}
+	return s.Context.Value(key)
+}
+
+// BeginSend registers a send with the innermost call of [AwaitSends] in ctx. Without one it returns nil, on which End
+// does nothing. A client that would keep the send back passes hasten, which runs while the send is awaited.
+func BeginSend(ctx context.Context, hasten func(ctx context.Context)) *Send {
+	owner, _ := ctx.Value(sendsKey{}).(*sender)
+	if owner == nil {
+		return nil
+	}
+
+	send := &Send{owner: owner, hasten: hasten, ended: make(chan struct{})}
+	owner.mu.Lock()
+	defer owner.mu.Unlock()
+	if owner.open == nil {
+		owner.open = map[*Send]bool{}
+	}
+	owner.open[send] = true
+	return send
+}
+
+// End records the outcome of the send. It has to be called once, and before the program can see that outcome.
+func (s *Send) End(err error) {
+	if s == nil {
+		return
+	}
+
+	s.owner.mu.Lock()
+	defer s.owner.mu.Unlock()
+	delete(s.owner.open, s)
+	s.err = err
+	close(s.ended)
+}
+
+// AwaitSends calls fn, and then waits for the sends of its context that are still open. If one of those fails, or ctx
+// ends first, the result is an ordinary error. A send that has ended earlier does not count, because fn may have
+// handled its failure. After an ordinary error of fn nothing is awaited, because fn runs again.
+func AwaitSends(ctx context.Context, fn func(ctx context.Context) error) error {
+	s := &sender{Context: ctx}
+	result := fn(s)
+
+	open := s.listOpen()
+	if len(open) == 0 || (result != nil && !failure.IsPermanent(result)) {
+		return result
+	}
+
+	for _, send := range open {
+		// The error is not wrapped, because the cause of a context may be the permanent error of other work.
+		if err := send.wait(ctx); err != nil {
+			return fmt.Errorf("a send that was still open at the return has failed: %s", err.Error())
+		}
+	}
+	return result
+}
+
+func (s *sender) listOpen() (open []*Send) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for send := range s.open {
+		open = append(open, send)
+	}
+	return open
+}
+
+// wait returns the outcome of the send, or why ctx has ended before it.
+func (s *Send) wait(ctx context.Context) error {
+	select {
+	case <-s.ended:
+		return s.err
+	default:
+	}
+
+	waiting, cancel := context.WithCancel(ctx)
+	var hastening sync.WaitGroup
+	defer hastening.Wait()
+	defer cancel()
+	if s.hasten != nil {
+		hastening.Go(func() { s.hasten(waiting) })
+	}
+
+	select {
+	case <-s.ended:
+		return s.err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

@@ -1,0 +1,121 @@
+package franz
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// NewHook returns a hook for kgo.WithHooks that reports each produced record as the given step, usually a
+// Producer. The step belongs to the message in the record's context, which by default is the context passed
+// to Produce. If step is nil, the hook does nothing.
+//
+// When an effect, a handler of Deliver or a step of a durable workflow returns, it waits for the records of its context
+// that are still open, and fails if one of those fails. Meanwhile the hook flushes its clients that have
+// kgo.ManualFlushing. A record that has failed earlier does not count, so check its promise. Elsewhere, wait with
+// ProduceSync or Flush before the workflow returns.
+//
+// Inside a workflow, each record waits for the commit of its own start, so prefer [Produce] for several records. A hook
+// cannot return an error. If the cluster refuses a record, the hook logs the reason, and the client fails that record
+// as one without a topic.
+//
+// A hook cannot abort a record whose permission has expired, so NewHook returns an error if step was made with
+// profiler.Fence.
+func NewHook(step *profiler.Step) (kgo.Hook, error) {
+	if step != nil && step.Fenced() {
+		return nil, errors.New("franz: a hook cannot abort a record, so its step must not be made with " +
+			"profiler.Fence: use Produce instead")
+	}
+	return &hook{step: step}, nil
+}
+
+// hook is the result of NewHook. It reports each record that a client produces as a run of step.
+type hook struct {
+	step *profiler.Step
+	// manualClients has a key for each open *kgo.Client with ManualFlushing. A record does not name its client.
+	manualClients sync.Map
+}
+
+// OnNewClient notes a client that sends nothing until it is flushed.
+func (h *hook) OnNewClient(cl *kgo.Client) {
+	if cl.OptValue(kgo.ManualFlushing) == true {
+		h.manualClients.Store(cl, nil)
+	}
+}
+
+// OnClientClosed forgets a client.
+func (h *hook) OnClientClosed(cl *kgo.Client) { h.manualClients.Delete(cl) }
+
+// flushManualClients makes the clients send their records. The program may flush them only after the function that is
+// waiting for those records.
+func (h *hook) flushManualClients(ctx context.Context) {
+	var flushes sync.WaitGroup
+	for cl := range h.manualClients.Range {
+		flushes.Go(func() { _ = cl.(*kgo.Client).Flush(ctx) }) // Each record has its own outcome.
+	}
+	flushes.Wait()
+}
+
+type pendingRecordKey struct{}
+
+// pendingRecord is the hook's state for a Kafka record that is not delivered yet and has not failed.
+type pendingRecord struct {
+	record *kgo.Record
+	span   profiler.Span
+	send   *delivery.Send
+
+	// original is the record's context before the hook changed it.
+	original context.Context
+
+	// topic is the record's topic, which the hook clears while the client rejects a refused record.
+	topic string
+
+	// refusal is why the record must not be sent, or nil.
+	refusal error
+}
+
+// OnProduceRecordBuffered reports the start of the step when the client accepts a record.
+func (h *hook) OnProduceRecordBuffered(r *kgo.Record) {
+	if h.step == nil {
+		return
+	}
+
+	pending := &pendingRecord{record: r, original: r.Context, topic: r.Topic}
+	pending.send = delivery.BeginSend(pending.original, h.flushManualClients)
+	ctx := context.WithValue(pending.original, pendingRecordKey{}, pending)
+	r.Context, pending.span = h.step.Begin(delivery.WithoutProducerCheck(ctx), "")
+
+	// If only the step's context has ended, the cluster has refused the step. The client looks only at the context of a
+	// batch's first record, but it rejects every record without a topic.
+	if r.Context.Err() != nil && pending.original.Err() == nil {
+		pending.refusal = context.Cause(r.Context)
+		r.Topic = ""
+		slog.Warn("franz: a record is refused", "step", h.step.Name(), "topic", pending.topic, "error", pending.refusal)
+	}
+}
+
+// OnProduceRecordUnbuffered reports the end of the step when the record was delivered or has failed.
+func (h *hook) OnProduceRecordUnbuffered(r *kgo.Record, err error) {
+	if h.step == nil || r.Context == nil {
+		return
+	}
+
+	pending, _ := r.Context.Value(pendingRecordKey{}).(*pendingRecord)
+	if pending == nil || pending.record != r {
+		return // The program has changed the record's context.
+	}
+
+	r.Context = pending.original
+	if pending.refusal != nil {
+		r.Topic = pending.topic
+	}
+	pending.span.End(&err)
+	pending.send.End(cmp.Or(pending.refusal, err))
+}
