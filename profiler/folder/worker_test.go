@@ -165,7 +165,7 @@ func TestMasterWithAnotherFolderReportsTheFileInFlight(t *testing.T) {
 
 func TestRetrySucceedsAfterTheAdviceOfRows(t *testing.T) {
 	for advice, content := range map[string]string{
-		"add a header and the rows": "",
+		"with a header and the rows": "",
 		"delete this line":          "item,price\nkettle,1\nprice,item\n2,cup\n",
 		"close it":                  "item,price\n\"kettle,1\ncup,2\n",
 	} {

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
@@ -20,9 +21,13 @@ type source struct {
 	inner ledger.Inner
 	// hasParts says that a part of profiler.Each has begun, so that a retry skips the parts that are done.
 	hasParts bool
+	// hasSentNoRow says that each part that has begun was rejected before it could reach a receiver. hasDoneNothing says
+	// that no effect has begun beside those parts either.
+	hasSentNoRow, hasDoneNothing bool
 }
 
 func (m *Message) source() source {
+	hasSentNoRow, hasOtherEffects := m.summarizeRows()
 	return source{
 		origin:   m.Origin(),
 		isKafka:  m.Source == ledger.Ordered,
@@ -30,7 +35,32 @@ func (m *Message) source() source {
 		stamp:    m.Stamp,
 		inner:    m.FailedInner,
 		hasParts: m.HasCheckpoint(),
+
+		hasSentNoRow:   hasSentNoRow,
+		hasDoneNothing: hasSentNoRow && !hasOtherEffects,
 	}
+}
+
+// summarizeRows reports whether parts have begun of which none can have reached a receiver, and whether the handler has
+// begun other effects. A row may have reached its receiver in an earlier try, or through an effect inside it.
+func (m *Message) summarizeRows() (hasSentNoRow, hasOtherEffects bool) {
+	checkpoints := m.Checkpoints()
+	counts := m.CountParts(checkpoints...)
+	if counts == nil || counts.Done+counts.Open > 0 {
+		return false, false
+	}
+
+	for _, e := range m.Effects {
+		isPart := slices.ContainsFunc(checkpoints, func(p *ledger.Checkpoint) bool { return p.Name == e.Name })
+		switch {
+		case e.IsCheckpoint():
+		case e.Nested, isPart && e.Tries > 1:
+			return false, false
+		case !isPart:
+			hasOtherEffects = true
+		}
+	}
+	return true, hasOtherEffects
 }
 
 func (s source) innerName() string {

@@ -114,10 +114,20 @@ func retry(d *finding.Draft, t target) {
 
 // retryFile says where to correct a file, and how to retry it.
 func retryFile(d *finding.Draft, t target) {
+	if t.source.hasDoneNothing {
+		d.Remedy("None of its rows was sent. If the file is wrong, upload it again, and cancel this message.").
+			Risk("The file that has failed is then never sent.").
+			RunFor("messages cancel", t.Key, t.Workflow).
+			Remedy("If the file %q is right, retry it instead.", t.path()).
+			RunFor("messages retry", t.Key, t.Workflow)
+		return
+	}
+
 	edit := fmt.Sprintf(`If the file is wrong, edit it in place: %q, beside the folder "in".`, t.path())
 
 	// The status knows mayLoseCheckpoint without the record, but only a message with parts can be in that case.
-	if !t.source.hasParts && t.Case != mayLoseCheckpoint {
+	mayHaveSentRows := (t.source.hasParts && !t.source.hasSentNoRow) || t.Case == mayLoseCheckpoint
+	if !mayHaveSentRows {
 		d.Remedy("%s Do not upload it again, because it would count as a new file.", edit).
 			Remedy("Check what the service has done so far, and then retry it.").
 			Risk("The service starts again at the beginning of the file. It skips only the completed steps.").
