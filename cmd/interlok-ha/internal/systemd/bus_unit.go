@@ -3,7 +3,9 @@ package systemd
 import (
 	"cmp"
 	"context"
+	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,15 +17,17 @@ import (
 type Unit struct {
 	Name         string // the real name, not an alias
 	LoadState    string
+	HasFailed    bool // whether systemd lists it as failed
 	NoManual     bool // whether it refuses to be started or stopped by request
 	OnlyIfNeeded bool // whether it has StopWhenUnneeded=
 	Special      bool // whether systemd.special(7) describes it, as it does network-online.target
 
-	Pulls    []string // units that systemd starts with this one
-	PulledBy []string // units that start or trigger this one
-	Parts    []string // units that are PartOf= this one
-	Triggers []string
-	After    []string
+	Pulls      []string // units that systemd starts with this one
+	PulledBy   []string // units that start or trigger this one
+	EnabledFor []string // those of PulledBy that pull it in because `systemctl enable` has made a link
+	Parts      []string // units that are PartOf= this one
+	Triggers   []string
+	After      []string
 
 	Slice             string
 	Conditions        []string // paths that must exist for a start
@@ -73,6 +77,9 @@ type execProperty struct {
 	Code, Status int32
 }
 
+// enabledUnits is the folder below which `systemctl enable` makes its links.
+const enabledUnits = "/etc/systemd/system"
+
 // Unit reads the definition of a unit.
 func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 	p, err := b.properties(ctx, name)
@@ -83,6 +90,7 @@ func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 	u := &Unit{
 		Name:            get[string](p, "Id"),
 		LoadState:       get[string](p, "LoadState"),
+		HasFailed:       get[string](p, "ActiveState") == "failed",
 		Special:         slices.Contains(p.words("Documentation"), "man:systemd.special(7)"),
 		NoManual:        get[bool](p, "RefuseManualStart") || get[bool](p, "RefuseManualStop"),
 		OnlyIfNeeded:    get[bool](p, "StopWhenUnneeded"),
@@ -104,6 +112,12 @@ func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 
 	for _, names := range [][]string{u.Pulls, u.Parts, u.Triggers, u.After} {
 		slices.Sort(names) // systemd returns them in any order
+	}
+
+	for _, name := range u.PulledBy {
+		if _, err := os.Lstat(filepath.Join(enabledUnits, name+".wants", u.Name)); err == nil {
+			u.EnabledFor = append(u.EnabledFor, name)
+		}
 	}
 
 	type condition struct {

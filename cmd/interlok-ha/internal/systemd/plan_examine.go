@@ -92,6 +92,41 @@ func (p *planner) examine(m Member) {
 	}
 }
 
+// adviseDisabling puts the simplest remedy first in the refusals of a member that is in the plan only because it is
+// enabled. Distributions enable such helpers, as Debian does unbound-resolvconf.service.
+func (p *planner) adviseDisabling(m Member, findings []Finding) {
+	pullers := slices.DeleteFunc(slices.Clone(m.PulledBy), func(name string) bool { return !p.has(name) })
+	isRequired := func(puller string) bool { return !slices.Contains(m.EnabledFor, puller) }
+	if m.Listed || len(pullers) == 0 || slices.ContainsFunc(pullers, isRequired) {
+		return
+	}
+
+	for i, f := range findings {
+		if f.Refusal {
+			findings[i].Remedy = fmt.Sprintf("if %s can do without it, run %s; otherwise %s",
+				m.Root, shell.Plain(shell.Systemctl("disable --now", m.Name)), f.Remedy)
+		}
+	}
+}
+
+// Failed returns a refusal for each member that has failed, and that is not yet prepared for the slice. Its start would
+// fail on each master too, and so stop the units that work.
+func (p *Plan) Failed(slice string) (list []Finding) {
+	for _, m := range p.Members {
+		if !m.HasFailed || m.isPreparedFor(slice) {
+			continue
+		}
+
+		list = append(list, Finding{
+			Text: m.Name + " has failed, and a master on which it fails stops all units",
+			Remedy: fmt.Sprintf("find the error with %s, fix it, and then run %s",
+				shell.Plain(shell.Journalctl("-u", m.Name)), shell.Plain(shell.Systemctl("reset-failed", m.Name))),
+			Refusal: true,
+		})
+	}
+	return list
+}
+
 // examineNeighbour examines a unit u that the member m pulls in, but that is not in the plan, so that nothing would
 // stop u when the master changes. That is refused. It gets only a warning if the machine starts u anyway, or if u is a
 // oneshot unit without an ExecStop=.

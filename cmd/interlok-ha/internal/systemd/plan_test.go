@@ -134,6 +134,48 @@ func TestPlan(t *testing.T) {
 	}
 }
 
+func TestARefusedHelperIsDisabledOnlyIfThatWorks(t *testing.T) {
+	const disable = "systemctl disable --now helper.service"
+	for _, c := range []struct {
+		listed, enabledFor string
+		want               bool
+	}{
+		{"app.service", "app.service", true},
+		{"app.service", "", false}, // The file of app.service has the Wants=.
+		{"app.service helper.service", "app.service", false},
+	} {
+		helper := remaining("simple", "/bin/helper")
+		helper.Name = "helper.service"
+		helper.PulledBy = names("app.service")
+		helper.EnabledFor = names(c.enabledFor)
+		daemon := pulling("helper.service")
+		daemon.Parts = daemon.Pulls
+
+		plan, err := NewPlan(t.Context(), machineWith{daemon, helper}, names(c.listed))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := plan.Refusals(); len(got) != 1 || strings.Contains(got[0].Remedy, disable) != c.want {
+			t.Errorf("%+v: the refusals are %v, want one, which advises %q: %v", c, got, disable, c.want)
+		}
+	}
+}
+
+func TestOnlyANewUnitIsRefusedBecauseItHasFailed(t *testing.T) {
+	slice := SliceOf("interlok-ha.service")
+	failed := app(func(u *Unit) { u.HasFailed = true })
+	prepared := failed
+	prepared.Slice = slice
+	prepared.Conditions = []string{CgroupOf(slice).Gate}
+	works := pulling("")
+
+	plan := Plan{Members: []Member{{Unit: &works}, {Unit: &prepared}, {Unit: &failed}}}
+	got := plan.Failed(slice)
+	if len(got) != 1 || !got[0].Refusal || !strings.Contains(got[0].Remedy, "systemctl reset-failed app.service") {
+		t.Errorf("the findings are %v, want one refusal that advises reset-failed", got)
+	}
+}
+
 func finds(list []Finding, want string) bool {
 	if want == "" {
 		return len(list) == 0
