@@ -50,7 +50,7 @@ func check(ctx context.Context, cfg HealthConfig, path string, left *sweeper) er
 	_ = write.Close()
 	if err != nil {
 		_ = read.Close()
-		return fmt.Errorf("command %q: %w", cfg.Command[0], err)
+		return startError(cfg.Command[0], err)
 	}
 	var output []byte // first outputSize bytes that the command wrote
 	said := make(chan struct{})
@@ -80,6 +80,8 @@ func check(ctx context.Context, cfg HealthConfig, path string, left *sweeper) er
 		err = ctx.Err()
 	case err == nil && state.Success():
 		return nil
+	case CheckInterpreter(path) != nil: // A helper process or env(1) has run in place of the script.
+		return startError(cfg.Command[0], unix.ENOENT)
 	case err == nil:
 		err = &exec.ExitError{ProcessState: state}
 	}

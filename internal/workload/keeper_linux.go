@@ -547,14 +547,3 @@ func (k *keeper) doze(pause time.Duration) {
 	timeout := unix.NsecToTimespec(int64(pause))
 	_, _ = unix.Ppoll(nil, &timeout, nil)
 }
-
-// describe returns an error that explains to the user why COMMAND could not be started.
-func describe(name string, errno syscall.Errno) error {
-	switch errno {
-	case unix.ENOENT:
-		return fmt.Errorf("cannot start command %q: the file, or the interpreter that it names, does not exist: %w", name, errno)
-	case unix.ENOEXEC:
-		return fmt.Errorf("cannot start command %q: the file is neither a program for this machine nor a script with #!: %w", name, errno)
-	}
-	return fmt.Errorf("cannot start command %q: %w", name, errno)
-}

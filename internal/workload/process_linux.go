@@ -222,7 +222,7 @@ func (p *Process) listen() bool {
 			// The arguments stay out of the log, because they may contain a password.
 			p.cfg.Log.Info().Int64("pid", p.pid.Load()).Str("program", p.cfg.Command[0]).Msg(said)
 		case kindFailed:
-			startErr = describe(p.cfg.Command[0], syscall.Errno(f.value))
+			startErr = startError(p.cfg.Command[0], syscall.Errno(f.value))
 		case kindLeft:
 			name := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, f.epoch), f.value)
 			left = append(left, fmt.Sprintf("%s (pid %d)", bytes.TrimRight(name, "\x00"), f.seq))

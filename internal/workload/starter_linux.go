@@ -269,6 +269,6 @@ func execProgram(mode string, args, environ []string) int {
 	}
 
 	err := syscall.Exec(args[0], args[1:], environ)
-	fmt.Fprintf(os.Stderr, "interlok-ha: cannot start command %q: %v\n", args[0], err)
+	fmt.Fprintf(os.Stderr, "interlok-ha: %v\n", startError(args[0], err))
 	return 126
 }
