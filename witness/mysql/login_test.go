@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/backoff"
+	"github.com/interlok-ha/interlok-ha/internal/schemes"
 )
 
 // refusingServer starts a server that speaks just enough of MySQL's protocol to negotiate TLS, and then refuses the
@@ -111,7 +112,7 @@ func TestFailedLogins(t *testing.T) {
 
 func TestChangedFileIsNoticed(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "pass")
-	s, err := New("mysql://app@127.0.0.1/orders?passfile="+url.QueryEscape(file), "test")
+	s, err := New("mysql://app@127.0.0.1/orders?tls=false&passfile="+url.QueryEscape(file), "test")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -122,5 +123,36 @@ func TestChangedFileIsNoticed(t *testing.T) {
 	}
 	if s.link.Logins.Files() == before {
 		t.Error("the digest is the same with a new password file, want another one")
+	}
+}
+
+func TestPasswordNeedsAVerifiedServerOrAWrittenWaiver(t *testing.T) {
+	for given, advised := range map[string]string{
+		"app@db/ha":                                "",
+		"app:secret@db/ha?tls":                     "",
+		"app:secret@db/ha?tls=skip-verify":         "",
+		"app:secret@db/ha?tls=preferred&tls=false": "",
+
+		"app:secret@db/ha":                          "app:PASSWORD@db:3306/ha?tls=false",
+		"app:secret@a,[::1]:33/ha?tls=preferred":    "app:PASSWORD@a:3306,[::1]:33/ha?tls=false",
+		"app:secret@db/ha?password=secret":          "app:PASSWORD@db:3306/ha?tls=false",
+		"app:secret@db/ha?ssl_check=skip-verify":    "app:PASSWORD@db:3306/ha?tls=skip-verify",
+		"app@db/ha?passfile=/etc/interlok-ha/mysql": "app@db:3306/ha?tls=false&passfile=/etc/interlok-ha/mysql",
+	} {
+		_, err := New("mysql://"+given, "test")
+		if advised == "" {
+			if err != nil {
+				t.Errorf("%s is refused with %v, want no error", given, err)
+			}
+			continue
+		}
+
+		refusal, _ := errors.AsType[schemes.UnsafeError](err)
+		if _, got, _ := strings.Cut(refusal.Instead, "failover.witness = mysql://"); got != advised {
+			t.Errorf("%s is refused with %v, want the line %s", given, err, advised)
+		}
+		if _, err := New("mysql://"+advised, "test"); err != nil {
+			t.Errorf("the advised %s is refused with %v, want no error", advised, err)
+		}
 	}
 }
