@@ -31,7 +31,7 @@ func (f *Facts) adviseFailedStart(l *findings, name string, failure peerinfo.Fai
 	// A witness does not know the units whose log has the error.
 	findError := statusOn(name)
 	if f.Settings.Election.Candidate {
-		findError = f.logOn(name)
+		findError = f.repairServiceOn(name)
 	}
 
 	l.report(true, finding.StartFailed, name,

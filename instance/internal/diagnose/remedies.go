@@ -36,6 +36,19 @@ func (f *Facts) logOn(name string) finding.Part {
 	}
 }
 
+// repairServiceOn advises how to find out why the service fails on the named instance. The instance cannot see which
+// restriction of its unit the command has met, so it names them all. The peers are assumed to have the same unit.
+func (f *Facts) repairServiceOn(name string) finding.Part {
+	return func(d *finding.Draft) {
+		d.With(f.logOn(name))
+		if f.Sandbox != "" {
+			d.Remedy("If the service works when you start it by hand, lift the restriction of the unit that stops "+
+				"it, and restart the instance. The unit has %s.", f.Sandbox).
+				Run(name, shell.Service("edit"))
+		}
+	}
+}
+
 // withUnits adds units to a call of journalctl.
 func withUnits(command shell.Command, units []string) shell.Command {
 	for _, unit := range units {

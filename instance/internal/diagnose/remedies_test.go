@@ -10,6 +10,18 @@ import (
 	examples "github.com/interlok-ha/interlok-ha/test/findings"
 )
 
+func TestAFailingCommandIsReportedWithTheRestrictionsOfItsUnit(t *testing.T) {
+	for sandbox, want := range map[string]bool{"": false, "ProtectSystem=": true} {
+		f := &Facts{Settings: &config.Settings{}, Sandbox: sandbox}
+		remedies := finding.Describe("", "", "").With(f.repairServiceOn("a")).Finding(f.Target).Remedies.Items()
+
+		last := remedies[len(remedies)-1]
+		if got := strings.Contains(last.Text, "ProtectSystem=") && strings.Contains(last.Command, "edit"); got != want {
+			t.Errorf("with the sandbox %q the last remedy is %+v, want the restriction in it: %v", sandbox, last, want)
+		}
+	}
+}
+
 func TestAnOutageRefersToOtherProblemsOnlyIfThereAreAny(t *testing.T) {
 	refersToOthers := func(outage admin.Finding) bool {
 		return strings.Contains(string(outage.Remedies), "Fix the other problems")

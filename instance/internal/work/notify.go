@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -115,7 +114,9 @@ func (t *Notifier) run(change notice, abort <-chan struct{}) {
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("it did not end within %v: %w", workload.NotifyTimeout, err)
 	}
-	err = fmt.Errorf("%w%s", err, restrictionsOf(os.DirFS("/proc/self")))
+	if list := Restrictions(); list != "" {
+		err = fmt.Errorf("%w; it runs under the restrictions of this instance's unit or container: %s", err, list)
+	}
 	t.failure.Store(new(fmt.Sprintf("failover.notify.command failed for the role %s at %s: %v",
 		change.role, time.Now().Format(time.DateTime), err)))
 	t.cfg.Log.Warn().Err(err).Str("role", change.role).
