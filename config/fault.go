@@ -23,6 +23,9 @@ func (f Fault) Error() string {
 	if f.Key != "" {
 		text += f.Key + ": "
 	}
+	if f.Instead == "" {
+		return text + f.Wrong
+	}
 	return text + f.Wrong + "; " + f.Instead
 }
 

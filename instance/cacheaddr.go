@@ -17,14 +17,9 @@ import (
 // own is the source address of the heartbeats. It is used wherever the settings name no single address.
 func (n *Node) cacheAddresses(own netip.Addr) (bind, advertise netip.AddrPort, err error) {
 	s := &n.settings.Cache
-	at := s.Bind.Addr()
-	if s.Host != "" {
-		found, err := endpoint.Lookup(context.Background(), s.Host, "ip")
-		if err != nil {
-			return bind, advertise, fmt.Errorf("cache: host %s: %w; choose another host with failover.cache.bind",
-				s.Host, err)
-		}
-		at = found[0]
+	at, err := cacheHost(n.settings)
+	if err != nil {
+		return bind, advertise, err
 	}
 
 	// If failover.cache.bind names no address, the cache listens at the source address of the heartbeats. If it is a
@@ -50,14 +45,29 @@ func (n *Node) cacheAddresses(own netip.Addr) (bind, advertise netip.AddrPort, e
 			err = fmt.Errorf("%s is %v here, which no other machine can reach", host, found[0])
 		}
 		if err != nil {
-			return bind, advertise, fmt.Errorf("failover.cache.advertise: %w; write the IP address at which the "+
-				"other instances reach this one", err)
+			return bind, advertise, fmt.Errorf("failover.cache.advertise: %w; %s", err, advertiseRemedy)
 		}
 		advertise = netip.AddrPortFrom(found[0], s.Advertise.Port)
 	}
 
 	return netip.AddrPortFrom(at, cmp.Or(s.Bind.Port(), s.Advertise.Port)), advertise, nil
 }
+
+// cacheHost returns the address at which the settings make the cache listen. It is not valid if they name none.
+func cacheHost(s *config.Settings) (netip.Addr, error) {
+	if s.Cache.Host == "" {
+		return s.Cache.Bind.Addr(), nil
+	}
+
+	found, err := endpoint.Lookup(context.Background(), s.Cache.Host, "ip")
+	if err != nil {
+		return netip.Addr{}, fmt.Errorf("cache: host %s: %w; choose another host with failover.cache.bind",
+			s.Cache.Host, err)
+	}
+	return found[0], nil
+}
+
+const advertiseRemedy = "write the IP address at which the other instances reach this one"
 
 // cacheBindSetting is the setting for the cache's address. The attribute hostName in ehcache.xml sets it too.
 const cacheBindSetting = "failover.cache.bind"
@@ -74,13 +84,7 @@ func isRemote(at netip.AddrPort) bool {
 // unreachableCache returns the loopback address at which the settings make the cache listen, if they also list a peer
 // on another machine. Otherwise the result is not valid. An advertised address may lead to a proxy, and so is trusted.
 func unreachableCache(s *config.Settings) netip.Addr {
-	at := s.Cache.Bind.Addr()
-	if s.Cache.Host != "" {
-		if found, err := endpoint.Lookup(context.Background(), s.Cache.Host, "ip"); err == nil {
-			at = found[0]
-		}
-	}
-
+	at, _ := cacheHost(s) // A start check reports the error.
 	if at.IsLoopback() && s.Cache.Advertise.Host == "" && slices.ContainsFunc(endpoint.Peers(s), isRemote) {
 		return at
 	}

@@ -3,12 +3,9 @@ package instance
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 
@@ -17,11 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/instance/internal/endpoint"
-	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
-	"github.com/interlok-ha/interlok-ha/internal/mcast"
 	"github.com/interlok-ha/interlok-ha/internal/setting"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/units"
 	"github.com/interlok-ha/interlok-ha/internal/userdir"
 	"github.com/interlok-ha/interlok-ha/internal/workload"
@@ -180,72 +173,4 @@ func withoutSecrets(environ []string) []string {
 		return name == "NOTIFY_SOCKET" || strings.HasPrefix(name, "WATCHDOG_") ||
 			slices.ContainsFunc(keys, func(k setting.Key) bool { return k.Secret && k.Env == name })
 	})
-}
-
-// CheckHere is called by the command interlok-ha, and few programs need it. It returns warnings about valid settings
-// that would fail on this machine. It also warns if this instance has so many votes that a second one with the same
-// settings could not vote. These are not errors, because the settings may be meant for another machine.
-func CheckHere(s *config.Settings) (warnings []setting.Warning) {
-	warn := func(when bool, key, text string, args ...any) {
-		if when {
-			warning := setting.Warning{Place: originOf(s, key), Key: key, Text: fmt.Sprintf(text, args...)}
-			warnings = append(warnings, warning)
-		}
-	}
-
-	// Check the interfaces for heartbeats, the address of the API, and the command of the health check.
-	p := protocol.New(protocol.Config{Settings: s, Target: shell.TargetOf(s.Cluster, s.File())})
-	group, port := p.Group()
-
-	names := mcast.Names(s.Network.Interface)
-	what := "fail"
-	if len(names) > 1 {
-		what = "do without it"
-	}
-	for _, name := range names {
-		if name != "" && group.IsValid() {
-			ifi, err := mcast.Choose(group, port, name, endpoint.Floating(s)...)
-			warn(err != nil, "failover.interface", "on this machine run would %s: %v", what, err)
-			other, elsewhere := mcast.Towards(endpoint.Peers(s), ifi.Addr, endpoint.Floating(s)...)
-			warn(err == nil && elsewhere && len(names) == 1, "failover.interface",
-				"the instance would listen at %v, but failover.peers leads to %v on %s; remove failover.interface",
-				ifi.Addr, other.Addr, other.Name)
-		}
-	}
-
-	if host, _, err := net.SplitHostPort(s.Admin.Listen); err == nil {
-		a, err := netip.ParseAddr(host)
-		card, unknown := mcast.CardOf(a)
-		specific := err == nil && !a.IsUnspecified() && !a.IsLoopback()
-		warn(specific && card == "" && unknown == nil,
-			"failover.admin.listen", "on this machine run would fail: it does not have the address %v", a)
-	}
-
-	loopback := unreachableCache(s)
-	warn(loopback.IsValid(), cacheBindSetting,
-		"the cache would listen at %v, which the peers on other machines cannot reach; remove that address", loopback)
-
-	if len(s.Health.Command) > 0 {
-		_, err := exec.LookPath(s.Health.Command[0])
-		warn(err != nil, "failover.health.command", "on this machine every check would fail: %v", err)
-	}
-
-	// With failover.quorum = q, the cluster has 2q-1 votes in all. If this instance has more than half of them, too few
-	// are left for a second instance with the same settings.
-	e := s.Election
-	key := "failover.votes"
-	votes := "votes"
-	if e.Quorum == 1 {
-		key = "failover.quorum"
-		votes = "vote"
-	}
-
-	total := 2*e.Quorum - 1
-	hasMostVotes := e.Quorum > 0 && 2*e.Votes > total && e.Votes <= total
-	votesWithOthers := len(e.Voters) == 0 || (len(e.Voters) > 1 && slices.Contains(e.Voters, s.Name))
-	warn(p.Features().Voting && hasMostVotes && votesWithOthers, key,
-		"failover.quorum=%d allows %d %s in all: where a second instance has %d too, "+
-			"the one that starts last does not vote",
-		e.Quorum, total, votes, e.Votes)
-	return warnings
 }

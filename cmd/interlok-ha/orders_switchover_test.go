@@ -18,7 +18,7 @@ func TestSwitchoverShowsTheHealthCheckAndTheWayBack(t *testing.T) {
 	describe := describeSwitchover(shell.Target{}, decode(`{"master":{"name":"a"}}`))
 
 	const onB = `{"master":{"name":"b"},"service":`
-	const back = "; to go back, run `interlok-ha switchover --to a`"
+	const back = "; to go back, run interlok-ha switchover --to a"
 	for _, c := range []struct{ status, want string }{
 		{`{"master":{"name":"a"},"service":{"state":"works","instance":"a"}}`, ""},
 		{onB + `{"state":"down","why":"b starts it"}}`, "waiting for the service: b starts it" + back},

@@ -30,6 +30,19 @@ type masterWork struct {
 // the next master's.
 func (a *app) workOf(ctx context.Context, s *config.Settings, command []string) (w masterWork, err error) {
 	w = masterWork{command: command, environ: a.environ}
+	if w.cgroup, err = checkWork(ctx, s, command); err != nil {
+		return w, err
+	}
+
+	if s.Election.Candidate && len(s.Units) > 0 {
+		err = w.useUnits(ctx, s)
+	}
+	return w, err
+}
+
+// checkWork makes the checks of workOf that need no running unit, and so serve `config check` and `doctor` too. It
+// returns the cgroup of the command's containers, if there is one.
+func checkWork(ctx context.Context, s *config.Settings, command []string) (cgroup workload.Cgroup, err error) {
 	switch {
 	case !s.Election.Candidate: // a witness ignores the units or the cgroup in the shared settings
 		if err = systemd.CheckWitness(ctx, s.Units); err != nil {
@@ -38,12 +51,10 @@ func (a *app) workOf(ctx context.Context, s *config.Settings, command []string) 
 	case len(s.Units) > 0 && len(command) > 0:
 		err = cli.UsageError("both a COMMAND and failover.workload.unit are given, but only one of them can run",
 			"keep one of the two")
-	case len(s.Units) > 0:
-		err = w.useUnits(ctx, s)
-	case s.Workload.Cgroup != "":
-		w.cgroup, err = containerCgroup(s.Workload.Cgroup)
+	case len(s.Units) == 0 && s.Workload.Cgroup != "":
+		cgroup, err = containerCgroup(s.Workload.Cgroup)
 	}
-	return w, err
+	return cgroup, err
 }
 
 // useUnits prepares w for running systemd units. The master's command is then this program's own `unit run`, which

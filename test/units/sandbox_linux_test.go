@@ -4,8 +4,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
-
-	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
 // These services answer on port 8080 once they have compiled code, and have written a temporary file.
@@ -42,7 +40,6 @@ func TestCommandsInTheSandbox(t *testing.T) {
 	t.Parallel()
 	const ok = true
 	a := operator{newCluster(t, 1).Machines[0], t}
-	lab.Do(t, ".", "cp", realProgram(t, "node"), a.Path("/opt/node")) // A machine has its own /usr/local/bin.
 	a.Write("/opt/shop.mjs", nodeService)
 	a.Write("/opt/Shop.java", javaService)
 	a.Write("/opt/shop.py", "open('/var/lib/shop/orders', 'w')\n")
@@ -50,7 +47,7 @@ func TestCommandsInTheSandbox(t *testing.T) {
 
 	peers := a.Addr() + "," + a.Addr() + "1," + a.Addr() + "2"
 	for _, c := range []struct{ command, check string }{
-		{"/opt/node /opt/shop.mjs", "curl -s http://127.0.0.1:8080 | grep node"},
+		{realProgram(t, "node") + " /opt/shop.mjs", "curl -s http://127.0.0.1:8080 | grep node"},
 		{realProgram(t, "java") + " /opt/Shop.java", "curl -s http://127.0.0.1:8080 | grep java"},
 		{"/usr/bin/python3 /opt/shop.py", "interlok-ha status | grep ProtectSystem="},
 	} {

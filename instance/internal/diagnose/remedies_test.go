@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
 	examples "github.com/interlok-ha/interlok-ha/test/findings"

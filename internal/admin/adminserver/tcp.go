@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -48,6 +49,23 @@ type tcpListener struct {
 	cert *certificate // certificate for TLS, or nil without TLS
 }
 
+// CheckTCP returns the error with which a server would refuse cfg on this machine, apart from one about the port,
+// which a running instance has. cfg may be nil.
+func CheckTCP(cfg *TCP) error {
+	if cfg == nil {
+		return nil
+	}
+
+	host, _, _ := net.SplitHostPort(cfg.Listen) // Package config has checked the form.
+	anyPort := *cfg
+	anyPort.Listen = net.JoinHostPort(host, "0")
+	l, err := listenTCP(anyPort, zerolog.Nop())
+	if err != nil {
+		return err
+	}
+	return l.Close()
+}
+
 // listenTCP loads the certificate, and opens the listener of the HTTP API. Unless cfg.Insecure is set, it refuses
 // settings with which the token would cross the network in clear text.
 func listenTCP(cfg TCP, log zerolog.Logger) (*tcpListener, error) {
@@ -75,7 +93,8 @@ func listenTCP(cfg TCP, log zerolog.Logger) (*tcpListener, error) {
 		case errors.Is(err, syscall.EACCES):
 			mend = "choose a port above 1023 with failover.admin.listen"
 		}
-		detail := fmt.Sprintf("listen on %s for the HTTP API: %v", cfg.Listen, admin.Cause(err))
+		at := strings.TrimSuffix(cfg.Listen, ":0")
+		detail := fmt.Sprintf("listen on %s for the HTTP API: %v", at, admin.Cause(err))
 		return nil, &admin.Error{Kind: admin.KindBadListen, Detail: detail, Mend: mend, Err: err}
 	}
 
@@ -88,7 +107,7 @@ func listenTCP(cfg TCP, log zerolog.Logger) (*tcpListener, error) {
 		_ = l.Close()
 		return nil, &admin.Error{
 			Kind:   admin.KindBadListen,
-			Detail: fmt.Sprintf("without TLS the token would travel in clear text to %s", addr),
+			Detail: fmt.Sprintf("without TLS the token would travel in clear text to %s", addr.Addr()),
 			Mend: "write failover.admin.tls.cert and failover.admin.tls.key, or 127.0.0.1 in failover.admin.listen, " +
 				"or failover.admin.insecure=true",
 		}

@@ -108,13 +108,25 @@ func Unreadable(err error, target shell.Target) (cs Checks) {
 func (p Machine) Examine(ctx context.Context) (cs Checks) {
 	p.checkSettings(&cs)
 	p.addConfigWarnings(&cs)
-	p.checkCommand(ctx, &cs)
+	cs = append(cs, p.ExamineStart(ctx)...)
 	p.addSetupChecks(ctx, &cs)
 	p.checkDisk(&cs)
-	p.checkState(&cs)
-	p.checkSecrets(ctx, &cs)
 	p.checkInstance(&cs)
 	return append(cs, p.checkPeers(ctx)...)
+}
+
+// ExamineStart runs the checks of the next start that depend on the service and its user. `config check` runs them too.
+func (p Machine) ExamineStart(ctx context.Context) (cs Checks) {
+	s := p.Settings
+	isAboutAddress := func(w setting.Warning) bool { return checkOfSetting(w.Key) == "address" }
+	if len(s.Network.Addresses) > 0 && s.Election.Candidate && !slices.ContainsFunc(p.Warnings, isAboutAddress) {
+		p.checkAddresses(&cs)
+	}
+
+	p.checkCommand(ctx, &cs)
+	p.checkState(&cs)
+	p.checkSecrets(ctx, &cs)
+	return cs
 }
 
 // checkSettings reports the settings with their warnings, and warns of a cluster without a quorum or a key.
@@ -147,7 +159,7 @@ func checkOfSetting(key string) string {
 }
 
 // addConfigWarnings turns the warnings of `config check` about this machine into checks, each named after its setting.
-// Units and floating addresses that have caused no warning get a check too.
+// Units that have caused no warning get a check too.
 func (p Machine) addConfigWarnings(cs *Checks) {
 	s := p.Settings
 	warned := map[string]bool{}
@@ -169,9 +181,6 @@ func (p Machine) addConfigWarnings(cs *Checks) {
 
 	if len(s.Units) > 0 && s.Election.Candidate && !warned["unit"] {
 		cs.ok("unit", "%s can run here, and only on the master", strings.Join(s.Units, " "))
-	}
-	if len(s.Network.Addresses) > 0 && s.Election.Candidate && !warned["address"] {
-		p.checkAddresses(cs)
 	}
 }
 

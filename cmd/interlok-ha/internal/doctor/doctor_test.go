@@ -94,14 +94,15 @@ func TestUnitsAndAddressesAreConfirmedOnlyOnAFitCandidate(t *testing.T) {
 	p := runningMachine(t)
 	p.Settings.Units = []string{"nginx.service"}
 	p.Settings.Network.Addresses = []vip.Address{{Prefix: netip.MustParsePrefix("192.0.2.10/24")}}
-	wantChecks(t, checksOf(p.addConfigWarnings), "ok unit: nginx.service", "ok address")
+	checks := func() Checks { return append(checksOf(p.addConfigWarnings), p.ExamineStart(t.Context())...) }
+	wantChecks(t, checks(), "ok unit: nginx.service", "ok address")
 
 	p.Warnings = []setting.Warning{{Key: "failover.workload.unit"}, {Key: "failover.address"}}
-	wantChecks(t, checksOf(p.addConfigWarnings), "failed unit", "failed address")
+	wantChecks(t, checks(), "failed unit", "failed address")
 
 	p.Warnings = nil
 	p.Settings.Election.Candidate = false
-	wantChecks(t, checksOf(p.addConfigWarnings))
+	wantChecks(t, checks())
 }
 
 func TestInstanceIsComparedWithItsService(t *testing.T) {

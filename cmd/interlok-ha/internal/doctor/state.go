@@ -40,13 +40,23 @@ func (p Machine) checkState(cs *Checks) {
 	if isNext && p.isReadOnlyForService() {
 		remedy := "create it for the service's user, and add it to ReadWritePaths= with: " +
 			shell.Plain(shell.Systemctl("edit", p.Service["Id"]))
-		cs.add(Warning, "state", remedy, "%s is not among the places where the service may write", p.Settings.StateDir)
+		cs.add(Failed, "state", remedy, "%s is not among the places where the service may write", p.Settings.StateDir)
 		return
 	}
-	if isNext && p.cannotCreateState(nearest) {
-		cs.add(Failed, "state", "create it, and give it to that user", "the service's user %s cannot create %s",
-			p.Service["User"], p.Settings.StateDir)
-		return
+
+	// Without a service, the next start is assumed to be this user's, unless an instance runs that may be another's.
+	if isNext || (!runs && p.Service == nil) {
+		err := p.tryCreateState(nearest)
+		mayBeForOtherUser := runs && p.Service == nil && errors.Is(err, fs.ErrPermission)
+		if err != nil && !mayBeForOtherUser {
+			who := "this user"
+			if name := p.Service["User"]; name != "" {
+				who = "the service's user " + name
+			}
+			cs.add(Failed, "state", "create it for that user, or choose another failover.state.dir",
+				"%s cannot create %s: %v", who, p.Settings.StateDir, err)
+			return
+		}
 	}
 
 	owner, _ := ownerOf(nearest)
@@ -73,16 +83,20 @@ func (p Machine) checkState(cs *Checks) {
 	}
 }
 
-// cannotCreateState reports whether the state directory is missing, and the service's user may not write to nearest,
-// the last directory on its path that exists.
-func (p Machine) cannotCreateState(nearest string) bool {
-	if nearest == p.Settings.StateDir || p.Service["User"] == "" || p.startCorrectsOwners() {
-		return false
+// tryCreateState returns why the service's user could not create a missing state directory. nearest is the last
+// directory on its path that exists.
+func (p Machine) tryCreateState(nearest string) (err error) {
+	if nearest == p.Settings.StateDir || p.startCorrectsOwners() {
+		return nil
 	}
 
-	var err error
-	setup.AsUserOf(p.Service, func() { _, err = timeWrite(nearest) })
-	return errors.Is(err, fs.ErrPermission)
+	setup.AsUserOf(p.Service, func() {
+		var trial string
+		if trial, err = os.MkdirTemp(nearest, ".doctor-*"); err == nil {
+			err = os.Remove(trial)
+		}
+	})
+	return cmp.Or(errors.Unwrap(err), err) // The trial's name would confuse.
 }
 
 // isReadOnlyForService reports whether the unit protects all files, and names no exception for the state directory.

@@ -87,7 +87,7 @@ func TestStateDirectoryOfRoot(t *testing.T) {
 func TestStateDirectoryOutsideTheUnit(t *testing.T) {
 	for _, tt := range []struct {
 		property, value string
-		warnings        int
+		failures        int
 	}{
 		{"ReadWritePaths", "-/var/lib/interlok-ha -/run/interlok-ha", 1},
 		{"ReadWritePaths", "/nowhere/st", 1},
@@ -99,8 +99,8 @@ func TestStateDirectoryOutsideTheUnit(t *testing.T) {
 		service[tt.property] = tt.value
 		var cs Checks
 		Machine{Settings: &config.Settings{StateDir: "/nowhere/state"}, Service: service}.checkState(&cs)
-		if len(cs) != tt.warnings || cs.Failed() > 0 {
-			t.Errorf("%s=%s: %+v, want %d warnings", tt.property, tt.value, cs, tt.warnings)
+		if len(cs) != tt.failures || cs.Failed() != tt.failures {
+			t.Errorf("%s=%s: %+v, want %d failures", tt.property, tt.value, cs, tt.failures)
 		}
 	}
 }
@@ -116,7 +116,7 @@ func TestStateDirectoryOfTheNextStart(t *testing.T) {
 		isInUse    bool
 		want       Result
 	}{
-		"the unit protects it":      {0o777, "strict", false, Warning},
+		"the unit protects it":      {0o777, "strict", false, Failed},
 		"the user cannot create it": {0o755, "full", false, Failed},
 		"the user can create it":    {0o777, "full", false, ""},
 		"the instance uses it":      {0o777, "strict", true, ""},
