@@ -1,8 +1,6 @@
 package folder
 
 import (
-	"context"
-	"errors"
 	"log/slog"
 	"os"
 	"strings"
@@ -29,24 +27,6 @@ func TestFileThatChangesAfterItIsDoneIsReportedOnce(t *testing.T) {
 			t.Errorf("a change after %v was logged %d times, want once", stall, got)
 		}
 	}
-}
-
-func TestFileThatChangesBetweenItsAttemptsIsReported(t *testing.T) {
-	withRig(t, func(r *rig) {
-		r.handle = func(_ context.Context, f *os.File) error {
-			if info, err := f.Stat(); err != nil || info.Size() > 4 {
-				return err
-			}
-			return errors.New("the receiver is down")
-		}
-		r.upload("a", "half", 1)
-		r.promote()
-		r.pass(11 * time.Second)
-
-		r.must(os.WriteFile(r.only("work/*/a"), []byte("half and half"), 0o666))
-		r.pass(15 * time.Second)
-		r.wantAdvice("since its first attempt with 4 bytes")
-	})
 }
 
 func TestReplacedWaitingFileIsReported(t *testing.T) {

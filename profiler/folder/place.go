@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"regexp"
 	"strings"
+	"time"
 )
 
 // These are the folders inside Options.Dir.
@@ -40,13 +41,13 @@ func hashInID(id string) string {
 }
 
 // hashOf returns the hash of a file. Ids and idempotency keys depend on it, so the formula must never change.
-func hashOf(info fs.FileInfo, content io.Reader) (string, error) {
+func hashOf(name string, modified time.Time, content io.Reader) (string, error) {
 	sum := sha256.New()
-	fmt.Fprintf(sum, "%s/%d/", info.Name(), info.ModTime().UnixNano())
+	fmt.Fprintf(sum, "%s/%d/", name, modified.UnixNano())
 	if _, err := io.Copy(sum, content); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("%s%.8x", hashOfName(info.Name()), sum.Sum(nil)), nil
+	return fmt.Sprintf("%s%.8x", hashOfName(name), sum.Sum(nil)), nil
 }
 
 // hashOfName returns how the hash of a file with this name begins.

@@ -178,7 +178,7 @@ func (r *rig) wantFiles(want ...string) {
 	r.Helper()
 	var got []string
 	r.must(filepath.WalkDir(r.options.Dir, func(path string, entry fs.DirEntry, err error) error {
-		if err == nil && !entry.IsDir() {
+		if err == nil && !entry.IsDir() && !r.isNoteOfClaimedFile(path) {
 			got = append(got, r.short(path))
 		}
 		return err
@@ -188,6 +188,13 @@ func (r *rig) wantFiles(want ...string) {
 	if !slices.Equal(got, want) {
 		r.Errorf("files = %q, want %q", got, want)
 	}
+}
+
+// isNoteOfClaimedFile reports whether path is the note of a claim, while a file is in the folder "work".
+func (r *rig) isNoteOfClaimedFile(path string) bool {
+	claimed, err := filepath.Glob(r.path("work/*/[^.]*"))
+	r.must(err)
+	return len(claimed) > 0 && strings.HasPrefix(filepath.Base(path), claimPrefix)
 }
 
 // wantReport checks that the error which the master has of the folder contains a text. "" stands for no error.

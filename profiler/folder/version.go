@@ -3,6 +3,7 @@ package folder
 import (
 	"cmp"
 	"io/fs"
+	"time"
 )
 
 // version is the content that a file has had at some time. The time of modification only shows when to read a file
@@ -10,12 +11,12 @@ import (
 type version struct {
 	// FileInfo is the latest description under which the file has had this content.
 	fs.FileInfo
-	// hash is computed with first, which describes the file's first version. So only the content changes it.
-	hash  string
-	first fs.FileInfo
+	// hash is computed with firstModified, the time of the file's first version. So only the content changes it.
+	hash          string
+	firstModified time.Time
 }
 
-// nextVersion returns the present version of a file. earlier is the zero value if the file has not been read before.
+// nextVersion returns the present version of a file. earlier has no FileInfo if the file has not been read before.
 func (t *tree) nextVersion(p place, earlier version) (version, error) {
 	f, info, err := t.open(p)
 	if err != nil {
@@ -26,10 +27,10 @@ func (t *tree) nextVersion(p place, earlier version) (version, error) {
 		return earlier, nil
 	}
 
-	first := cmp.Or(earlier.first, info)
-	hash, err := hashOf(first, watchedFile{f, t.health})
+	firstModified := cmp.Or(earlier.firstModified, info.ModTime())
+	hash, err := hashOf(info.Name(), firstModified, watchedFile{f, t.health})
 	if err != nil {
 		return earlier, err
 	}
-	return version{FileInfo: info, hash: hash, first: first}, nil
+	return version{FileInfo: info, hash: hash, firstModified: firstModified}, nil
 }

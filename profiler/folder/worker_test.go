@@ -166,8 +166,8 @@ func TestMasterWithAnotherFolderReportsTheFileInFlight(t *testing.T) {
 func TestRetrySucceedsAfterTheAdviceOfRows(t *testing.T) {
 	for advice, content := range map[string]string{
 		"with a header and the rows": "",
-		"delete this line":          "item,price\nkettle,1\nprice,item\n2,cup\n",
-		"close it":                  "item,price\n\"kettle,1\ncup,2\n",
+		"delete this line":           "item,price\nkettle,1\nprice,item\n2,cup\n",
+		"close it":                   "item,price\n\"kettle,1\ncup,2\n",
 	} {
 		withRig(t, func(r *rig) {
 			r.handle = r.postRows
