@@ -26,26 +26,34 @@ func statusOn(name string) finding.Part {
 // logOn refers to the log of an instance and its service.
 func (f *Facts) logOn(name string) finding.Part {
 	return func(d *finding.Draft) {
-		command := shell.Journalctl("-n 50 -u 'interlok-ha*'")
-		if f.Target.File != "" { // The pattern would mix in the logs of the machine's other clusters.
-			command = shell.ServiceLog("-n 50 -u")
-		}
-
 		d.Remedy("Find the error in the log of %s, and fix it. Under systemd, this command shows the log.", name).
-			Run(name, withUnits(command, f.realUnits()))
+			Run(name, f.logCommand())
 	}
+}
+
+// logCommand returns the command that shows the log of an instance and of its units.
+func (f *Facts) logCommand() shell.Command {
+	command := shell.Journalctl("-n 50 -u 'interlok-ha*'")
+	if f.Target.File != "" { // The pattern would mix in the logs of the machine's other clusters.
+		command = shell.ServiceLog("-n 50 -u")
+	}
+	return withUnits(command, f.realUnits())
 }
 
 // repairServiceOn advises how to find out why the service fails on the named instance. The instance cannot see which
 // restriction of its unit the command has met, so it names them all. The peers are assumed to have the same unit.
 func (f *Facts) repairServiceOn(name string) finding.Part {
+	if f.Sandbox == "" {
+		return f.logOn(name)
+	}
+
+	// The restrictions are in the first remedy, because the text of a finding has only that one.
 	return func(d *finding.Draft) {
-		d.With(f.logOn(name))
-		if f.Sandbox != "" {
-			d.Remedy("If the service works when you start it by hand, lift the restriction of the unit that stops "+
-				"it, and restart the instance. The unit has %s.", f.Sandbox).
-				Run(name, shell.Service("edit"))
-		}
+		d.Remedy("Find the error in the log of %s. If the service works when you start it by hand, one of the "+
+			"unit's restrictions stops it: %s.", name, f.Sandbox).
+			Run(name, f.logCommand()).
+			Remedy("To lift a restriction, edit the unit, and restart the instance.").
+			Run(name, shell.Service("edit"))
 	}
 }
 

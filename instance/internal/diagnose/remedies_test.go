@@ -14,11 +14,9 @@ import (
 func TestAFailingCommandIsReportedWithTheRestrictionsOfItsUnit(t *testing.T) {
 	for sandbox, want := range map[string]bool{"": false, "ProtectSystem=": true} {
 		f := &Facts{Settings: &config.Settings{}, Sandbox: sandbox}
-		remedies := finding.Describe("", "", "").With(f.repairServiceOn("a")).Finding(f.Target).Remedies.Items()
-
-		last := remedies[len(remedies)-1]
-		if got := strings.Contains(last.Text, "ProtectSystem=") && strings.Contains(last.Command, "edit"); got != want {
-			t.Errorf("with the sandbox %q the last remedy is %+v, want the restriction in it: %v", sandbox, last, want)
+		text := finding.Describe("", "", "").With(f.repairServiceOn("a")).Finding(f.Target).Text
+		if got := strings.Contains(text, "ProtectSystem="); got != want {
+			t.Errorf("with the sandbox %q the text is %q, want the restriction in it: %v", sandbox, text, want)
 		}
 	}
 }
