@@ -21,8 +21,8 @@ type source struct {
 	inner ledger.Inner
 	// hasParts says that a part of profiler.Each has begun, so that a retry skips the parts that are done.
 	hasParts bool
-	// hasSentNoRow says that each part that has begun was rejected before it could reach a receiver. hasDoneNothing says
-	// that no effect has begun beside those parts either.
+	// hasSentNoRow says that each part that has begun was rejected before it could reach a receiver. hasDoneNothing
+	// says that no effect has begun beside those parts either.
 	hasSentNoRow, hasDoneNothing bool
 }
 
