@@ -17,8 +17,8 @@
 // TestAPI compares the Go names that the manual shows. The file testdata/exceptions.txt lists the facts that were given
 // up on purpose, each with its reason.
 //
-// The tests TestOutcomes… run the manual's programs from testdata/programs through a scenario: with the release,
-// with today's instance, and with today's library too. These outcomes have to be equal: the lines on the program's standard
+// The tests TestOutcomes… run the manual's programs from testdata/programs through a scenario: with the release, with
+// today's instance, and with today's library too. These outcomes have to be equal: the lines on the program's standard
 // output, its HTTP responses, the final states of the messages, which of them are listed as repeated, and the user's
 // own entries. If a difference is intended, copy it from the failure into the program's file changed.txt, below a
 // comment with the reason. The test then requires that difference.

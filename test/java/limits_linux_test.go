@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -55,30 +56,25 @@ func TestServiceWithoutAConnectionIsNotFenced(t *testing.T) {
 
 // The jar of 0.1.0 has stored a message under its name alone, without a hash and a number.
 func TestMessageStoredUnderItsNameIsInherited(t *testing.T) {
-	const id = "small/small"
-	reports := make(chan string, 1)
-	cmd := mockInstance(t, t.TempDir(), "publish", func(r *http.Request, body string) (int, string) {
-		if r.URL.Path == "/v1/in-flight" {
-			return http.StatusOK, `{"entries":[{"key":"` + id + `"}]}`
-		}
-		if strings.Contains(body, id) {
-			select {
-			case reports <- body:
-			default: // The first report is enough.
-			}
-		}
-		return http.StatusOK, `{"fence":{"token":"t","forMs":1000}}`
+	command := adapter(t, "Limits", t.TempDir(), "publish")
+	c := lab.New(t, append([]string{"failover.quorum=1"}, lab.Fast...)...)
+	lab.Do(t, ".", "tar", "--extract", "--no-same-owner", "--directory", c.Dir,
+		"--file", "../compat/stored/testdata/0.1.0/jar.tar.gz")
+
+	// The stored files belong to one name, and lab ends the processes of a cluster by its unique one.
+	unique := c.Name
+	c.Name = "shop"
+	defer func() { c.Name = unique }()
+
+	c.Start("a", command...).WaitState(admin.StateMaster, soon)
+	var all []admin.CacheEntry
+	lab.Wait(t, "the end of a message", 2*soon, func() bool {
+		all = entries(t, c, "a", "ls")
+		return slices.ContainsFunc(all, func(e admin.CacheEntry) bool { return e.State == admin.MessageDone })
 	})
 
-	cmd.Stderr = t.Output()
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }()
-
-	lab.Wait(t, "a report of the message", 2*soon, func() bool { return len(reports) > 0 })
-	if got := <-reports; !strings.Contains(got, `"id":"`+id+`"`) {
-		t.Errorf("the jar reports %s, want the id %s", got, id)
+	if len(all) != 1 || all[0].Key != "small/small" {
+		t.Errorf("the entries are %+v, want only the stored message small/small", all)
 	}
 }
 

@@ -3,6 +3,8 @@
 import contextlib
 import copy
 import functools
+import json
+import pathlib
 import pickle
 import re
 import tempfile
@@ -34,6 +36,12 @@ class Line(SQLModel, table=True):
     id: int | None = Field(None, primary_key=True)
     order_id: int | None = Field(None, foreign_key="order.id")
     order: Order | None = Relationship(back_populates="lines")
+
+
+def recorded(release: str, which: str) -> Order:
+    """Return an order as a release has stored it. "loaded" had a line, and "draft" was never in the database."""
+    rows = pathlib.Path(__file__).parents[3] / "test/compat/stored/testdata" / release / "rows.json"
+    return _values.load("it", json.loads(rows.read_text())[which], Order)
 
 
 class Branch(SQLModel, table=True):
@@ -539,7 +547,7 @@ class Relationships(WithDatabase):
             self.assertEqual(testing.run(ha.step(load)), Item(1))
 
     def test_result_of_release_0_4_0_is_read_as_before(self):
-        self.assertEqual(_values.load("it", {"$unset": ["id", "city"], "id": 1, "city": "Rome"}, Order).lines, [])
+        self.assertEqual(recorded("0.4.0", "loaded").lines, [])
 
 
 class RelationshipsThatWereEmpty(WithDatabase):
@@ -577,5 +585,9 @@ class RelationshipsThatWereEmpty(WithDatabase):
 
     def test_results_of_earlier_releases_raise_or_warn(self) -> None:
         self.assert_warns_once(_values.load("it", {"id": 1, "city": "Rome"}, Order), "lines", [])
-        listed = _values.load("it", {"$unset": ["lines"], "id": 1, "city": "Rome"}, Order)
+        self.assert_warns_once(recorded("0.4.0", "loaded"), "lines", [])
+        self.assert_warns_once(recorded("0.5.0", "draft"), "lines", [])
+        with self.assertNoLogs("interlok_ha"):
+            self.assertEqual(recorded("0.6.0", "draft").lines, [])
+        listed = recorded("0.5.0", "loaded")
         self.assertRaisesRegex(ValueError, "not stored", getattr, listed, "lines")

@@ -98,7 +98,7 @@ func awaitEnds(c *cluster, master string, before []message) (after []message) {
 // lastState returns the state or the phase in which a recorded message has to end.
 func lastState(m message) string {
 	switch {
-	case m.is("sleeping"):
+	case m.is("sleeping"), m.Workflow == "bookings":
 		return "sleeping"
 	case m.is("retried"), m.is("leftover"):
 		return "done"

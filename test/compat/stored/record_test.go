@@ -69,6 +69,9 @@ func TestRecord(t *testing.T) {
 
 	t.Run("voters", recordVoters)
 	t.Run("pair", recordPair)
+	t.Run("single", recordSingle)
+	t.Run("diverged", recordDiverged)
+	t.Run("init", recordSite)
 	t.Run("register", recordRegister)
 	t.Run("token", recordToken)
 	t.Run("machine", recordMachine)
@@ -304,10 +307,13 @@ func recordRegister(t *testing.T) {
 	write("register.json", register+"\n")
 }
 
+// joinToken matches the token that init prints.
+var joinToken = regexp.MustCompile(`ilha\d+-[\w-]+`)
+
 func recordToken(t *testing.T) {
 	printed := output(t, exec.Command(recordedPrograms.instance, "init", "--dir", t.TempDir(), "--cluster", "shop",
 		"--peers", "192.0.2.1,192.0.2.2,192.0.2.3", "--", "/bin/true"))
-	write("token", regexp.MustCompile(`ilha\d+-[\w-]+`).FindString(printed)+"\n")
+	write("token", joinToken.FindString(printed)+"\n")
 }
 
 // recordMachine records the file that says to which machine a cluster key belongs. Only a machine with a network card

@@ -22,6 +22,14 @@ class Parcel:
     price: decimal.Decimal
 
 
+@dataclasses.dataclass
+class Label:
+    """A value that is stored with a field that was never set."""
+
+    text: str
+    printer: str = dataclasses.field(init=False, repr=False, compare=False)
+
+
 def note(outcome, name, argument):
     workflow = ha.key().lstrip("/").partition("/")[0]
     with open(os.environ["CALLS"], "a", encoding="utf-8") as calls:
@@ -59,6 +67,12 @@ def pack_late():
 
 
 @ha.step
+def label(item: str) -> Label:
+    note("ended", "label", item)
+    return Label(item)
+
+
+@ha.step
 def poll():
     return False
 
@@ -81,6 +95,11 @@ def py_bundles(item: str):
 @ha.workflow
 def py_late(item: str):
     ship(pack_late().price)
+
+
+@ha.workflow
+def py_labels(item: str):
+    ship(label(item))
 
 
 @ha.workflow
