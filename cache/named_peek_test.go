@@ -7,13 +7,13 @@ func TestPeekingAtAMessageDoesNotDelayItsEviction(t *testing.T) {
 	a.promote(1)
 	a.put("oldest", "1")
 	a.put("newer", "2")
-	if value, _ := a.named().PeekMessage("oldest"); string(value) != "1" {
-		t.Fatalf("PeekMessage = %q, want 1", value)
+	if e, _ := a.named().PeekMessage("oldest"); string(e.Value) != "1" {
+		t.Fatalf("PeekMessage = %q, want 1", e.Value)
 	}
 
 	a.put("newest", "3")
-	if value, age := a.named().PeekMessage("oldest"); value != nil || age != 0 {
-		t.Errorf("PeekMessage after the next put = %q, %v, want the oldest message to be evicted", value, age)
+	if e, ok := a.named().PeekMessage("oldest"); ok {
+		t.Errorf("PeekMessage after the next put = %q, want the oldest message to be evicted", e.Value)
 	}
 }
 
@@ -25,7 +25,7 @@ func TestPeekingFindsNoMessageWhoseFirstWriteIsNotCommitted(t *testing.T) {
 	// The put is marked as uncommitted, with no earlier entry for readers to see.
 	a.hideWrite(a.local.tableNamed(DefaultName), "order", nil, a.Pos().N, a.now())
 
-	if value, _ := a.named().PeekMessage("order"); value != nil {
-		t.Errorf("PeekMessage = %#v, want nil", value)
+	if e, _ := a.named().PeekMessage("order"); e.Value != nil {
+		t.Errorf("PeekMessage = %#v, want nil", e.Value)
 	}
 }

@@ -2,11 +2,12 @@ package mirror
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // An operator may acknowledge thousands of ended deliveries at once. Rewriting each of them would make the cache keep
@@ -18,26 +19,10 @@ import (
 
 var _ ledger.Acknowledger = (*ledgerStore)(nil)
 
-// acknowledgedPrefix, followed by the name of a workflow, is the id of the entry that acknowledges its ended
-// deliveries.
-const acknowledgedPrefix = PartPrefix + "acknowledged/"
-
-// isAcknowledgement reports whether msg is an entry that AcknowledgeEnded has written.
-func isAcknowledgement(msg *Message) bool {
-	return msg.Flow() && strings.HasPrefix(msg.ID, acknowledgedPrefix)
-}
-
 // AcknowledgeEnded implements [ledger.Acknowledger]. It writes one entry that acknowledges all deliveries of the
 // workflow that have ended so far.
 func (s *ledgerStore) AcknowledgeEnded(workflow string) error {
-	// The payload makes the entry look like an internal record of package flow, which lists of messages do not show.
-	note := Message{
-		ID:       acknowledgedPrefix + workflow,
-		Workflow: workflow,
-		State:    Done,
-		Updated:  time.Now().UnixMilli(),
-		Payload:  []byte(FlowMark + "1}"),
-	}
+	note := codec.Acknowledgement(workflow, time.Now())
 	value, err := note.MarshalBinary()
 	if err != nil {
 		return err
@@ -50,13 +35,13 @@ func (s *ledgerStore) AcknowledgeEnded(workflow string) error {
 // IsAcknowledged implements [ledger.Acknowledger]. It reports whether an operator has acknowledged the workflow's ended
 // deliveries after a message was last written. written is the number of that write in the cache's log.
 func (s *ledgerStore) IsAcknowledged(workflow string, written uint64) bool {
-	note, exists := s.mirror.named.Message(acknowledgedPrefix + workflow)
+	note, exists := s.mirror.named.Message(codec.AcknowledgementKey(workflow))
 	return exists && written < note.N
 }
 
 // applyAcknowledgement sets r.Acknowledged if an operator has acknowledged the workflow's deliveries since the entry e
 // was written. The acknowledgement then outlasts the next write of r.
-func (s *ledgerStore) applyAcknowledgement(r *ledger.Record, e *cache.Entry) {
+func (s *ledgerStore) applyAcknowledgement(r *record.Record, e *cache.Entry) {
 	if !e.InFlight && r.NeedsCheck() {
 		r.Acknowledged = s.IsAcknowledged(r.Workflow, e.N)
 	}

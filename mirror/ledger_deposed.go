@@ -1,19 +1,22 @@
 package mirror
 
-import "github.com/interlok-ha/interlok-ha/internal/message/ledger"
+import (
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+)
 
 var _ ledger.DeposedStore = (*ledgerStore)(nil)
 
 // Deposed implements [ledger.DeposedStore] with the diverged entries of a message.
-func (s *ledgerStore) Deposed(key string) (all []ledger.Record, ok bool) {
+func (s *ledgerStore) Deposed(key string) (all []record.Record, ok bool) {
 	current, ok := s.mirror.named.Message(key)
 	if !ok {
 		return nil, false
 	}
 
 	for _, e := range s.mirror.named.OrphansOf(current.Key) {
-		r, ok := recordOf(&e)
-		if !ok {
+		r := recordOf(key, &e)
+		if !r.Kind.IsMessage() {
 			return nil, false
 		}
 		all = append(all, r)

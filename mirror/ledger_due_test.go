@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // due returns the ledger's answer to a poll of Resume.
@@ -141,9 +143,10 @@ func TestSearchForWhatIsSetAsideDecodesNoOtherMessage(t *testing.T) {
 
 		var keys []string
 		store := &ledgerStore{mirror: n.mirror}
-		allocations := testing.AllocsPerRun(3, func() { keys = store.SetAside("orders") })
-		if !slices.Equal(keys, []string{"given up"}) || allocations > 50 {
-			t.Errorf("the search finds %q with %v allocations, want [\"given up\"] with 50 at most", keys, allocations)
+		allocations := testing.AllocsPerRun(3, func() { keys, _ = store.Suspects(true) })
+		slices.Sort(keys)
+		if !slices.Equal(keys, []string{"given up", "given up elsewhere"}) || allocations > 50 {
+			t.Errorf("the search finds %q with %v allocations, want the two that are given up with 50 at most", keys, allocations)
 		}
 	})
 }
@@ -196,17 +199,18 @@ func TestAgendaOfAFormerWorkflowTakesLittleMemory(t *testing.T) {
 }
 
 func TestOutlineHasWhatDecidesTheTurnAndAllocatesNothing(t *testing.T) {
-	journal := ledger.Journal{
-		Sender:  ledger.Sender{Fingerprint: "fingerprint"},
-		Tries:   ledger.Tries{Open: true, Crashes: 2, Since: 17, Rested: time.Second},
-		Effects: []ledger.Effect{{Name: "charge", ID: "first", Result: []byte("1")}, {Name: "charge", ID: "second"}},
+	journal := record.Journal{
+		Sender:  record.Sender{Fingerprint: "fingerprint"},
+		Tries:   record.Tries{Open: true, Crashes: 2, Since: 17, Rested: time.Second},
+		Effects: []record.Effect{{Name: "charge", ID: "first", Result: []byte("1")}, {Name: "charge", ID: "second"}},
 		Earlier: []string{"ship"},
 		Owed:    "refund",
 	}
-	m := Message{
-		ID: "o-17", Workflow: "orders", State: InFlight, Attempts: 3, Error: "refused", Instance: "alpha",
-		Steps: []Step{{Name: "charge"}}, DoneBy: []string{"audit"}, Stamp: "stamp", journal: journal.Append(nil),
+	m := codec.Envelope{
+		ID: "o-17", Workflow: "orders", State: codec.InFlight, Attempts: 3, Error: "refused", Instance: "alpha",
+		Steps: []codec.Step{{Name: "charge"}}, DoneBy: []string{"audit"}, Stamp: "stamp",
 	}
+	m.SetJournal(&record.Record{Journal: journal})
 	value, err := m.MarshalBinary()
 	succeeds(t, err)
 
@@ -219,8 +223,9 @@ func TestOutlineHasWhatDecidesTheTurnAndAllocatesNothing(t *testing.T) {
 
 	// A value that is cut off anywhere gets the same turn as from a full decoding.
 	for size := range value {
-		r, _ := recordOf(&cache.Entry{Value: value[:size]})
+		r := codec.Load("o-17", value[:size])
 		want, wantOK := r.Turn()
+		wantOK = wantOK && r.Kind.IsMessage()
 		if got, ok := turnOf(value[:size]); ok != wantOK || (ok && got != want) {
 			t.Errorf("turn of the first %d bytes = %+v, %v, want %+v, %v", size, got, ok, want, wantOK)
 		}
@@ -403,9 +408,9 @@ type dueFacts struct {
 	firstMs int64
 }
 
-func factsOf(r *ledger.Record) dueFacts {
+func factsOf(r *record.Record) dueFacts {
 	facts := dueFacts{crashes: r.Crashes, age: r.Age, key: r.Key, isOpen: r.Open, since: r.Since}
-	for _, attempt := range r.Story().Attempts {
+	for _, attempt := range codec.StoryOf(r).Attempts {
 		facts.firstMs = cmp.Or(facts.firstMs, attempt.Began)
 	}
 	return facts
@@ -423,7 +428,7 @@ func (m *agendaModel) compare(after string) {
 
 func (m *agendaModel) compareWorkflow(n *tinyNode, workflow, after string) {
 	store := &ledgerStore{mirror: n.mirror}
-	isDue := func(r *ledger.Record) bool {
+	isDue := func(r *record.Record) bool {
 		turn, isResumable := r.Turn()
 		return isResumable && r.Age >= turn.Wait
 	}

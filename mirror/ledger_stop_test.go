@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/cache"
@@ -17,7 +16,7 @@ func TestSearchForLooseEndsKeepsTheOrderOfEviction(t *testing.T) {
 			a.deliver(orderFor(0, "oldest"), end)
 			a.wantRuns(orderFor(0, "done"), 99, 99)
 			l.Open()
-			l.FindLooseEnds(slices.Values([]string{"oldest", "absent"}))
+			l.Search()
 			if all := l.LooseEnds(); len(all) != 1 {
 				t.Errorf("the loose ends are %+v", all)
 			}

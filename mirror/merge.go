@@ -5,7 +5,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // Merge is the [cache.Config].Merge for messages. current is the master's record of an id, or nil, and diverged is the
@@ -76,7 +76,7 @@ func (m *Message) mayHaveRecovered(other *Message) bool {
 // doneBy returns all workflows that have completed the message.
 func (m *Message) doneBy() []string {
 	if m.State == Done && m.Workflow != "" {
-		return ledger.WithName(m.DoneBy, m.Workflow, ledger.MaxDoneBy)
+		return record.WithName(m.DoneBy, m.Workflow, record.MaxDoneBy)
 	}
 	return m.DoneBy
 }
@@ -100,7 +100,7 @@ func (m *Message) missingCompletions(other *Message) []string {
 func (m *Message) withCompletionsOf(other *Message, encoded []byte) (value []byte, inFlight bool) {
 	if missing := m.missingCompletions(other); len(missing) > 0 {
 		for _, name := range missing {
-			m.DoneBy = ledger.WithName(m.DoneBy, name, ledger.MaxDoneBy)
+			m.DoneBy = record.WithName(m.DoneBy, name, record.MaxDoneBy)
 		}
 		if b, err := m.AppendBinary(nil); err == nil && len(b) <= cache.MaxValue {
 			encoded = b

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"reflect"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 func TestMergeKeepsCompletionsOfBothSides(t *testing.T) {
@@ -20,7 +22,7 @@ func TestMergeKeepsCompletionsOfBothSides(t *testing.T) {
 	recovered.Attempts = 2
 	parcel := record(InFlight, "")
 	parcel.PartOf = "order"
-	run := &Message{ID: RunPrefix + "1", State: Done, Payload: []byte(FlowMark)}
+	run := &Message{ID: codec.RunPrefix + "1", State: Done, Payload: []byte(codec.FlowMark)}
 	encode := func(m *Message) []byte {
 		if m == nil {
 			return nil

@@ -12,8 +12,13 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
+
+// maxError is the limit of Message.Error.
+const maxError = 8 << 10
 
 var full = Message{
 	ID: "m-1", Workflow: "orders", Step: "validate", State: Failed, Attempts: 300,
@@ -177,7 +182,7 @@ func TestPayloadIsPart(t *testing.T) {
 func TestStates(t *testing.T) {
 	for s := range State(6) {
 		back, ok := ParseState(s.String())
-		if ok != s.valid() || ok && back != s {
+		if ok != (s >= InFlight && s <= Failed) || ok && back != s {
 			t.Errorf("%d is %q and comes back as %d, %v", s, s, back, ok)
 		}
 	}
@@ -249,7 +254,7 @@ func TestUnsettled(t *testing.T) {
 
 	many := Message{Steps: slices.Repeat(
 		[]Step{{Name: "line", Kind: profiler.Producer, Phase: profiler.Completed, Attempt: 2}},
-		maxEndedSteps,
+		record.MaxEndedCalls,
 	)}
 	many.Steps = append(many.Steps, Step{Name: "line", Kind: profiler.Producer, Phase: profiler.Started, Attempt: 1})
 	if !many.Unsettled() {
@@ -288,17 +293,17 @@ func TestNotesFollowTheFieldsOfEarlierReleases(t *testing.T) {
 	}
 }
 
-// Release 0.4.0 stops reading at the first tag that it does not know, and ignores unknown flags.
-func TestParcelsAndDoubtFollowTheFieldsOf040(t *testing.T) {
-	m := Message{ID: "m", State: Failed, Instance: "a", Repeated: []string{"ship"}}
-	old, err := m.MarshalBinary()
-	must(t, err)
-	m.stranded, m.Parcels, m.PartOf, m.doubtOf = true, []string{"p"}, "o", "w"
-	b, err := m.MarshalBinary()
-	if want := string(old) + "\x04\x04\x00\x06\x01\x01p\x08\x01o\x09\x01w"; err != nil || string(b) != want {
-		t.Fatalf("got %q, %v, want %q", b, err, want)
+func TestStoredNumbersOfStepsAreThoseOfTheProfiler(t *testing.T) {
+	for kind := range profiler.Producer + 2 {
+		if got, want := codec.StepKind(kind).String(), strings.ToLower(kind.String()); got != want {
+			t.Errorf("the codec calls the kind %d %q, want %q", kind, got, want)
+		}
 	}
-	if got, err := Unmarshal(b); err != nil || !reflect.DeepEqual(got, m) {
-		t.Errorf("it is decoded as %+v, %v", got, err)
+
+	got := []codec.Phase{codec.StepStarted, codec.StepCompleted, codec.StepFailed}
+	for i, want := range []profiler.Phase{profiler.Started, profiler.Completed, profiler.Failed} {
+		if profiler.Phase(got[i]) != want {
+			t.Errorf("the codec stores %v as %d, want %d", want, got[i], want)
+		}
 	}
 }

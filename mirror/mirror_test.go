@@ -17,6 +17,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/leaks"
 )
@@ -350,3 +351,6 @@ func TestEventsWithoutRecordsAreLoggedOnce(t *testing.T) {
 		}
 	}
 }
+
+// recordOfMessage returns the record in a message.
+func recordOfMessage(m Message) *record.Record { return new(new(m.envelope()).Record()) }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -72,22 +73,29 @@ func TestNextAttemptKeepsWhatIsStored(t *testing.T) {
 	stored := Message{
 		ID: "o-1", Workflow: "mails", State: InFlight, Attempts: 2, Payload: []byte("spoon"), Stamp: "17",
 		Digests: []string{"d"}, DoneBy: []string{"audit"}, Repeated: []string{"mail"}, Parcels: []string{"p-1"},
-		Repeats: true, Redone: true, stranded: true,
+		Repeats: true, Redone: true,
 		Steps: []Step{{"mail", profiler.Producer, profiler.Panicked, 5, 1}, {"pack", profiler.Service, 1, 6, 2}},
 	}
-	value, _ := stored.MarshalBinary()
+	envelope := stored.envelope()
+	r := envelope.Record()
+	r.Report.Stranded = true
+	envelope.SetRecord(&r, nil)
+	value, _ := envelope.MarshalBinary()
 	must(t, a.named.PutInFlight(t.Context(), "o-1", value))
 	a.report(t, "o-1", beginAgain)
 
 	got, _ := a.Get("o-1")
 	want := stored
-	want.Workflow, want.Step, want.Attempts, want.doubtOf = "orders", "orders", 3, "mails"
+	want.Workflow, want.Step, want.Attempts = "orders", "orders", 3
 	want.Steps = []Step{{"mail", profiler.Producer, profiler.Failed, 2, 1}}
-	want.Started, want.Updated, want.Epoch, want.Begun, want.story = got.Started, got.Updated, 1, got.Begun, got.story
+	want.Started, want.Updated, want.Epoch, want.Begun, want.private = got.Started, got.Updated, 1, got.Begun, got.private
 	if !reflect.DeepEqual(got, want) || got.Delivered() {
 		t.Errorf("got\n%+v, want\n%+v", got, want)
 	}
-	if story := new(got.Record()).Story(); len(story.Attempts) != 2 {
+	if report := recordOfMessage(got).Report; report.DoubtOf != "mails" || !report.Stranded {
+		t.Errorf("the report is %+v, want a stranded one with a doubt of mails", report)
+	}
+	if story := codec.StoryOf(recordOfMessage(got)); len(story.Attempts) != 2 {
 		t.Errorf("the history is %+v, want the attempts 2 and 3", story)
 	}
 }
@@ -106,12 +114,12 @@ func TestParcelKeepsAnEntryOfTheUser(t *testing.T) {
 
 func TestReportedMessageReplacesAnEntryOfTheUserButNoRun(t *testing.T) {
 	a, _ := pair(t)
-	run, _ := Message{ID: RunPrefix + "r", State: InFlight, Payload: []byte(FlowMark + "1}")}.MarshalBinary()
-	must(t, a.named.PutInFlight(t.Context(), RunPrefix+"r", run))
+	run, _ := Message{ID: codec.RunPrefix + "r", State: InFlight, Payload: []byte(codec.FlowMark + "1}")}.MarshalBinary()
+	must(t, a.named.PutInFlight(t.Context(), codec.RunPrefix+"r", run))
 	must(t, a.named.PutInFlight(t.Context(), "job", []byte("text")))
 
 	a.report(t, "job", beginAgain, endCompleted)
-	begin := ledger.Call{Op: ledger.OpBegin, Mode: ledger.Again, Workflow: "orders", Message: RunPrefix + "r"}
+	begin := ledger.Call{Op: ledger.OpBegin, Mode: ledger.Again, Workflow: "orders", Message: codec.RunPrefix + "r"}
 	if _, err := a.ledger.NewSession().Call(begin); err == nil || !a.Seen("job") {
 		t.Errorf("the id of a run gets %v, and the user's entry is done: %v", err, a.Seen("job"))
 	}

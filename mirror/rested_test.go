@@ -5,8 +5,6 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 func TestTidyingKeepsTheTimeOfTheLastChangeInNoMoreBytes(t *testing.T) {
@@ -27,7 +25,7 @@ func TestTidyingKeepsTheTimeOfTheLastChangeInNoMoreBytes(t *testing.T) {
 		}
 
 		tidied, _ := a.mirror.Get("o-17")
-		changed := tidied.Updated - tidied.Record().Rested.Milliseconds()
+		changed := tidied.Updated - recordOfMessage(tidied).Rested.Milliseconds()
 		if tidied.Updated != time.Now().UnixMilli() || changed != done.Updated {
 			t.Errorf("written at %d and changed at %d, want now and %d", tidied.Updated, changed, done.Updated)
 		}
@@ -57,15 +55,4 @@ func TestAcknowledgedMessageKeepsItsRestUntilItsNextDelivery(t *testing.T) {
 			t.Errorf("after a delivery it has rested for %v, want about 0s", got)
 		}
 	})
-}
-
-func TestReplacedRecordStaysOutOfTheArchive(t *testing.T) {
-	j := ledger.NewRecord("", "", ledger.StageReplaced).Journal
-	j.Effects = []ledger.Effect{{Name: "charge", State: ledger.EffectCompleted}}
-	value, _ := Message{ID: "t/0/1 (replaced 7)", Stamp: "7", State: Failed, journal: j.Append(nil)}.MarshalBinary()
-
-	item, _ := summarize(value)
-	if item.Outcome != nil {
-		t.Errorf("the archive gets %q, want nothing", item.Outcome)
-	}
 }

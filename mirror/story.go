@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 // The story of a delivery is the history of its attempts. Only an operator reads it, but it competes for memory with
@@ -38,7 +38,7 @@ func (b *storyBudget) earn(size int64) { b.credit += size }
 // refund returns to the budget what a finished message's history of attempts has cost, because a new write has replaced
 // it. Spare memory has cost nothing.
 func (b *storyBudget) refund(story []byte) {
-	if !ledger.IsSpareStory(story) {
+	if !codec.IsSpareStory(story) {
 		b.credit += storyShare * int64(len(story))
 	}
 }
@@ -73,7 +73,7 @@ func (m *Mirror) cacheFill() (f fillLevel) {
 
 // hasRoomForStory reports whether a message may keep its story, the history of its attempts. size is the memory that it
 // takes with the story.
-func (m *Mirror) hasRoomForStory(msg *Message, size int64) bool {
+func (m *Mirror) hasRoomForStory(msg *codec.Envelope, size int64) bool {
 	fill := m.cacheFill()
 	if m.isLimitedByCount(fill, size) {
 		return m.named.CanGrow(storyHeadroom)
@@ -81,7 +81,7 @@ func (m *Mirror) hasRoomForStory(msg *Message, size int64) bool {
 
 	// The cache may run out of memory first, and each history then displaces ids of done messages. So the histories
 	// have to keep to their share of the memory.
-	if msg.State == InFlight {
+	if msg.State == codec.InFlight {
 		return m.named.CanGrow(storyShare)
 	}
 
@@ -89,7 +89,7 @@ func (m *Mirror) hasRoomForStory(msg *Message, size int64) bool {
 	// otherwise if the budget allows.
 	isNearlyEmpty := fill.Bytes <= fill.MaxBytes/storyShare
 	isNearlyFull := fill.Bytes > fill.MaxBytes/4*3
-	return isNearlyEmpty || (!isNearlyFull && m.stories.spend(msg.story, fill))
+	return isNearlyEmpty || (!isNearlyFull && m.stories.spend(msg.Story(), fill))
 }
 
 // isLimitedByCount reports whether the cache will reach its number of finished messages within half of its memory, even
@@ -104,25 +104,15 @@ func (m *Mirror) isLimitedByCount(fill fillLevel, size int64) bool {
 	return fill.Bytes+further*max(size, averageSize) <= fill.MaxBytes/2
 }
 
-// hasStory reports whether the history of its attempts is stored with the message.
-func (m *Message) hasStory() bool { return len(m.story) > 0 }
-
-// dropStory replaces the history of the message's attempts, if it has one, by a mark that says that it was dropped.
-func (m *Message) dropStory() {
-	if m.hasStory() {
-		m.story = ledger.DroppedStory()
-	}
-}
-
 // put writes a message without waiting for slaves, and drops the history of its attempts unless memory is ample. The
 // caller holds m.mu.
-func (m *Mirror) put(msg *Message) (cache.Pos, error) {
+func (m *Mirror) put(msg *codec.Envelope) (cache.Pos, error) {
 	err := m.encode(msg)
 	if err != nil {
 		return cache.Pos{}, err
 	}
 
-	if !msg.hasStory() {
+	if len(msg.Story()) == 0 {
 		return m.putEncoded(msg)
 	}
 
@@ -133,13 +123,13 @@ func (m *Mirror) put(msg *Message) (cache.Pos, error) {
 		}
 	}
 
-	msg.dropStory()
+	msg.DropStory()
 	return m.put(msg)
 }
 
 // encode encodes a message into m.buf. If it is too large for the cache, encode drops the fields that it can do
 // without.
-func (m *Mirror) encode(msg *Message) (err error) {
+func (m *Mirror) encode(msg *codec.Envelope) (err error) {
 	m.buf, err = msg.AppendBinary(m.buf[:0])
 	if err != nil || len(m.buf) <= cache.MaxValue {
 		return err
@@ -149,8 +139,8 @@ func (m *Mirror) encode(msg *Message) (err error) {
 		m.stats.Payloads++
 	}
 	msg.Payload = nil
-	msg.dropStory()
-	if msg.Delivered() { // Only a reported attempt relies on the list.
+	msg.DropStory()
+	if msg.IsDelivery() { // Only a reported attempt relies on the list.
 		msg.Parcels = nil
 	}
 
@@ -159,11 +149,11 @@ func (m *Mirror) encode(msg *Message) (err error) {
 }
 
 // encodedMemory returns about how much memory the message in m.buf takes in the cache.
-func (m *Mirror) encodedMemory(msg *Message) int64 {
+func (m *Mirror) encodedMemory(msg *codec.Envelope) int64 {
 	return int64(entryOverhead + len(msg.ID) + len(m.buf))
 }
 
-// putEncoded writes the message in m.buf. The record of a parcel never counts as in flight.
-func (m *Mirror) putEncoded(msg *Message) (cache.Pos, error) {
-	return m.named.Write(context.Background(), msg.ID, m.buf, msg.State == InFlight && msg.PartOf == "")
+// putEncoded writes the message in m.buf.
+func (m *Mirror) putEncoded(msg *codec.Envelope) (cache.Pos, error) {
+	return m.named.Write(context.Background(), msg.ID, m.buf, msg.StaysInFlight())
 }

@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // peek returns the record of a message, without delaying its eviction.
-func (n *tinyNode) peek(id string) *ledger.Record {
+func (n *tinyNode) peek(id string) *record.Record {
 	return new((&ledgerStore{mirror: n.mirror}).Peek(id))
 }
 
@@ -33,7 +34,7 @@ func TestLastErrorsStayUntilTheirMemoryIsNeeded(t *testing.T) {
 	withSmallMemory(t, 0, func(a *tinyNode) {
 		a.failOrders(orders)
 		for i := range orders {
-			attempts := a.peek(fmt.Sprint(i)).Story().Attempts
+			attempts := codec.StoryOf(a.peek(fmt.Sprint(i))).Attempts
 			if acts := attempts[len(attempts)-1].Acts; len(acts) != 1 || acts[0].Error != errTooMany.Error() {
 				a.t.Fatalf("the last attempt of order %d has %+v, want the error of its effect", i, acts)
 			}
@@ -66,8 +67,8 @@ func TestErrorsLeaveRoomForMessagesInFlight(t *testing.T) {
 
 		var needed int64
 		for i := range count {
-			msg, _ := a.mirror.Get(fmt.Sprint(i))
-			msg.dropStory()
+			msg := a.envelope(fmt.Sprint(i))
+			msg.DropStory()
 			value, _ := msg.MarshalBinary()
 			needed += int64(len(value) + entryOverhead)
 		}
@@ -98,7 +99,7 @@ func TestSuccessorReclaimsWhatItsPredecessorHasBorrowed(t *testing.T) {
 			for _, n := range []*tinyNode{a, b} {
 				spare := 0
 				for i := range orders {
-					if ledger.IsSpareStory(n.peek(fmt.Sprint(i)).EncodedStory) {
+					if codec.IsSpareStory(n.peek(fmt.Sprint(i)).EncodedStory) {
 						spare++
 					}
 				}
@@ -134,14 +135,14 @@ func TestAmendedMessageKeepsItsAgeAndItsTurnOnEachCopy(t *testing.T) {
 		a.mirror.amender.Amend("0", value)
 		time.Sleep(time.Second)
 		for _, n := range []*tinyNode{a, b} {
-			if got, age := n.mirror.named.PeekMessage("0"); !bytes.Equal(got, value) || age < 4*time.Second {
-				t.Errorf("a copy has %q with the age %v, want %q and 5 s", got, age, value)
+			if e, _ := n.mirror.named.PeekMessage("0"); !bytes.Equal(e.Value, value) || e.Age < 4*time.Second {
+				t.Errorf("a copy has %q with the age %v, want %q and 5 s", e.Value, e.Age, value)
 			}
 		}
 
 		c.elect(b)
 		succeeds(t, b.ship("4", nil))
-		if got := b.peek("0"); got.State != ledger.StateNew {
+		if got := b.peek("0"); got.Stage() != record.StageNew {
 			t.Errorf("the successor keeps %+v, want the oldest message evicted", got)
 		}
 	})

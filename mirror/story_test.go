@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -26,20 +27,21 @@ func (n *tinyNode) ship(id string, result error) error {
 func TestStoryComesLastAndStaysOutOfTheArchive(t *testing.T) {
 	withTinyMaster(t, nil, func(t *testing.T, _ *tinyCluster, a *tinyNode) {
 		succeeds(t, a.ship("once", nil))
-		if m, _ := a.mirror.Get("once"); m.story != nil {
-			t.Errorf("a first attempt stores %q", m.story)
+		if m := a.envelope("once"); m.Story() != nil {
+			t.Errorf("a first attempt stores %q", m.Story())
 		}
 		_ = a.ship("twice", io.EOF)
 		succeeds(t, a.mirror.ledger.Cancel("twice"))
-		m, _ := a.mirror.Get("twice")
+		m := a.envelope("twice")
 		with, _ := m.MarshalBinary()
-		m.story = nil
+		m.SetStory(nil)
 		without, _ := m.MarshalBinary()
+		const storyTag = 10
 		if !bytes.HasPrefix(with, append(without, storyTag)) {
 			t.Errorf("%q does not continue %q", with, without)
 		}
-		got, _ := summarize(with)
-		if want, _ := summarize(without); !bytes.Equal(got.Outcome, want.Outcome) {
+		got, _ := codec.Summarize(with)
+		if want, _ := codec.Summarize(without); !bytes.Equal(got.Outcome, want.Outcome) {
 			t.Errorf("the archive gets %q, want %q", got.Outcome, want.Outcome)
 		}
 	})
@@ -68,8 +70,8 @@ func TestStoryGivesWayWhenMemoryIsFull(t *testing.T) {
 		}
 
 		_ = a.ship("o-17", closed)
-		if m, _ := a.mirror.Get("o-17"); m.hasStory() || m.Attempts != 2 {
-			t.Errorf("after %d attempts the story has %d bytes", m.Attempts, len(m.story))
+		if m := a.envelope("o-17"); len(m.Story()) > 0 || m.Attempts != 2 {
+			t.Errorf("after %d attempts the story has %d bytes", m.Attempts, len(m.Story()))
 		}
 		succeeds(t, a.ship("o-17", nil))
 	})
@@ -90,7 +92,7 @@ func TestStoriesOfAnOutageLeaveRoomForItsMessages(t *testing.T) {
 				t.Fatalf("memory is short after %d messages", n)
 			}
 		}
-		if m, _ := a.mirror.Get("o-0"); !m.hasStory() {
+		if m := a.envelope("o-0"); len(m.Story()) == 0 {
 			t.Error("the first message has no story")
 		}
 	})
@@ -129,11 +131,15 @@ func (n *tinyNode) shipAfterFailures(id string, failures int) {
 	succeeds(n.t, n.ship(id, nil))
 }
 
-// story returns the story of a stored message.
-func (n *tinyNode) story(id string) ledger.Story {
+// envelope returns a stored message.
+func (n *tinyNode) envelope(id string) codec.Envelope {
 	msg, _ := n.mirror.Get(id)
-	record := msg.Record()
-	return record.Story()
+	return msg.envelope()
+}
+
+// story returns the story of a stored message.
+func (n *tinyNode) story(id string) record.Story {
+	return codec.StoryOf(new(new(n.envelope(id)).Record()))
 }
 
 // fillTwice stores done messages until the cache has been full for as long as it took to fill it. It returns how many
@@ -154,8 +160,8 @@ func TestStoriesDisplaceNoIDs(t *testing.T) {
 	var want int
 	withSmallMemory(t, 0, func(a *tinyNode) {
 		a.shipAfterFailures("sample", 1)
-		sample, _ := a.mirror.Get("sample")
-		sample.story = nil
+		sample := a.envelope("sample")
+		sample.SetStory(nil)
 
 		_, want = a.fillTwice(func(id string) {
 			sample.ID = id
@@ -219,9 +225,9 @@ func TestStoriesInFlightKeepToTheirShare(t *testing.T) {
 				a.t.Fatalf("delivery %d returned %v, want %v", n, err, errTooMany)
 			}
 
-			msg, _ := a.mirror.Get(fmt.Sprint(n))
-			if !ledger.IsSpareStory(msg.story) {
-				stored += int64(len(msg.story))
+			msg := a.envelope(fmt.Sprint(n))
+			if !codec.IsSpareStory(msg.Story()) {
+				stored += int64(len(msg.Story()))
 			}
 		}
 

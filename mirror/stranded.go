@@ -3,15 +3,14 @@ package mirror
 import (
 	"bytes"
 	"context"
-	"maps"
-	"slices"
 	"sync"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/message/archive"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
-// This file finds the stranded messages, and keeps them in the cache; see [ledger.Record.IsStranded]. They cannot be
+// This file keeps the stranded messages in the cache; see [record.Record.IsStranded]. They cannot be
 // stored as in flight, because a program would process a message again that it has rejected. So the master writes such
 // a message again when the cache has evicted it.
 
@@ -22,115 +21,23 @@ const (
 	strandedShare = 10
 )
 
-// strandedList contains the messages that may be stranded.
+// strandedList contains the stranded messages that the cache is evicting.
 type strandedList struct {
-	// mu guards the fields below. It is locked after the cache.
-	mu  sync.Mutex
-	ids map[string]bool
-	// searchedTerm is the term in which the cache was last searched, plus 1 so that 0 means never.
-	searchedTerm uint64
+	// mu guards leaving. It is locked after the cache.
+	mu sync.Mutex
 	// leaving has the values that the cache may have evicted. It is nil unless restoreStranded is running.
 	leaving map[string][]byte
 }
 
-func (list *strandedList) add(id string) {
-	list.mu.Lock()
-	defer list.mu.Unlock()
-	list.ids[id] = true
-}
-
-// remove forgets an id, and returns how many others are noted.
-func (list *strandedList) remove(id string) (others int) {
-	list.mu.Lock()
-	defer list.mu.Unlock()
-	delete(list.ids, id)
-	return len(list.ids)
-}
-
-func (list *strandedList) sorted() []string {
-	list.mu.Lock()
-	ids := slices.Collect(maps.Keys(list.ids))
-	list.mu.Unlock()
-
-	slices.Sort(ids)
-	return ids
-}
-
-// isStranded is like [ledger.Record.IsStranded].
-func (m *Message) isStranded() bool { return m.stranded && m.State == Failed && !m.Cancelled() }
-
-// isStrandedValue reports whether a value of the cache is a stranded message. It decodes only failed ones.
-func isStrandedValue(value []byte) bool {
-	if ID(value) == nil || State(value[stateOffset]) != Failed {
-		return false
-	}
-	msg, _ := Unmarshal(value)
-	return msg.isStranded()
-}
-
-// Dropped returns the ids of the stranded messages, sorted. It searches the cache once in each term, and otherwise
-// reads only the first maxStranded messages that it has noted. A later one may have expired or been removed.
-func (s deliveryStore) Dropped() []string {
-	m := s.mirror
-	m.searchStranded()
-	ids := m.stranded.sorted()
-	if len(ids) == 0 { // The status need not wait for the ledger then.
-		return nil
-	}
-
-	m.mu.Lock() // No message may become stranded between its check and its removal.
-	defer m.mu.Unlock()
-
-	confirmed := 0
-	return slices.DeleteFunc(ids, func(id string) bool {
-		if confirmed == maxStranded {
-			return false
-		}
-		if value, _ := m.named.PeekMessage(id); isStrandedValue(value) {
-			confirmed++
-			return false
-		}
-
-		m.stranded.remove(id)
-		return true
-	})
-}
-
-// searchStranded notes the messages that were stranded before this term, unless it has done so already.
-func (m *Mirror) searchStranded() {
-	list := &m.stranded
-	term := m.termCount.Load() + 1
-	list.mu.Lock()
-	isSearched := list.searchedTerm == term
-	list.mu.Unlock()
-	if isSearched {
-		return
-	}
-
-	// Until the term's first commit, the cache may hide the last writes of the previous master.
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	seesAll := m.cfg.Cache.AwaitSlaves(ctx) == nil
-
-	m.named.Walk("", func(e *cache.Entry) bool {
-		if isStrandedValue(e.Value) {
-			list.add(string(ID(e.Value)))
-		}
-		return true
-	})
-
-	if seesAll {
-		list.mu.Lock()
-		defer list.mu.Unlock()
-		list.searchedTerm = term
-	}
-}
+// Dropped returns the ids of the stranded messages, sorted. Those after the first maxStranded may have expired or been
+// removed.
+func (s deliveryStore) Dropped() []string { return s.mirror.ledger.Stranded(maxStranded) }
 
 // summarizeLeaving is the [archive.Summarizer] of the cache, which calls it for the entries that it is about to evict,
 // and for their neighbours.
 func (m *Mirror) summarizeLeaving(value []byte) (archive.Item, bool) {
-	if !isStrandedValue(value) {
-		return summarize(value)
+	if !codec.IsStranded(value) {
+		return codec.Summarize(value)
 	}
 
 	list := &m.stranded
@@ -161,13 +68,15 @@ func (m *Mirror) restoreStranded() {
 		if !isGone {
 			continue
 		}
-		if others := m.stranded.remove(id); others >= room || restored[id] {
+
+		m.ledger.Reindex(id)
+		if m.ledger.CountListed(record.Stranded) >= room || restored[id] {
 			continue
 		}
 
 		if _, err := m.named.Write(context.Background(), id, value, false); err == nil {
 			restored[id] = true
-			m.stranded.add(id)
+			m.ledger.Reindex(id)
 		}
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -91,7 +91,7 @@ func TestRulesOfInnerMessages(t *testing.T) {
 
 	showRule(t, "each message around a missing one is kept", func(r *rig) {
 		_ = r.deliver(r.ignoring("page-1", r.ignoring("row-1", returning(errClosed))))
-		r.equal(r.record().FailedInner, ledger.Inner{Workflow: "rows", ID: "page-1"})
+		r.equal(r.record().FailedInner, record.Inner{Workflow: "rows", ID: "page-1"})
 		r.contains(r.p.Workflow("rows").Deliver(r.Context(), "page-1", r.never), "row-1")
 	})
 

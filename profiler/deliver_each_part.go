@@ -7,7 +7,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/failure"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // partTry is one try of a part of Each. The part's effect and the effects inside it refer to it.
@@ -91,15 +92,16 @@ func (e *effect) closePart(err error) error {
 	case !isMissing:
 		return nil
 	case p.isMessage:
-		return Permanent(fmt.Errorf("%s, %.64q of the workflow %.64q", ledger.IncompletePart, p.id, p.name))
+		inner := fmt.Sprintf(", %.64q of the workflow %.64q", p.id, p.name)
+		return Permanent(errors.New(codec.Word(record.IncompletePart, inner)))
 	}
-	return Permanent(fmt.Errorf("%s in its effect %.64q", ledger.IncompletePart, p.name))
+	return Permanent(errors.New(codec.Word(record.IncompletePart, fmt.Sprintf(" in its effect %.64q", p.name))))
 }
 
 // giveUpIfPartIncomplete returns the error of Each for the handler. If a part is rejected although its work has
 // happened, the error is not permanent, and nothing further begins, because the handler would undo that work.
 func (a *attempt) giveUpIfPartIncomplete(err error) error {
-	if !IsPermanent(err) || !ledger.NamesIncompletePart(textOf(err)) {
+	if !IsPermanent(err) || !codec.NamesIncompletePart(textOf(err)) {
 		return err
 	}
 

@@ -1,6 +1,8 @@
 package profiler
 
-import "github.com/interlok-ha/interlok-ha/internal/message/ledger"
+import (
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+)
 
 // eachTable has the calls of Each in one attempt. The attempt's mutex guards it.
 type eachTable struct {
@@ -15,12 +17,12 @@ func (t *eachTable) has(name string) bool { return t.names[name] }
 
 // nameOf returns the name of the call whose checkpoint is n, or "" if n is no checkpoint.
 func (t *eachTable) nameOf(n effectName) string {
-	if n.name != ledger.CheckpointName {
+	if !codec.IsCheckpointEntry(n.name, n.id) {
 		return ""
 	}
 
 	for name := range t.names {
-		if ledger.CheckpointID(name) == n.id {
+		if codec.CheckpointKey(name) == n.id {
 			return name
 		}
 	}

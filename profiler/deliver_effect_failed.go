@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // The response of a handler can hide a failure: GraphQL answers 200 in any case, and some handlers answer each error
@@ -101,7 +102,7 @@ func noteInvalidCall(ctx context.Context, n effectName, err error) {
 		return
 	}
 
-	p := subtask{name: ledger.Cut(n.name, ledger.MaxName), id: n.id}
+	p := subtask{name: record.Cut(n.name, ledger.MaxName), id: n.id}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.failedEffects.note(failedEffect{p, err, a.failedEffects.clock + 1}, false)

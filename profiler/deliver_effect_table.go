@@ -5,6 +5,7 @@ import (
 	"maps"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
@@ -79,7 +80,7 @@ func (t *effectTable) remember(r ledger.Result) {
 		t.results = map[effectName]ledger.Result{}
 	}
 	t.results[effectName{r.Name, r.ID}] = r
-	if entry := (ledger.Effect{Name: r.Name, ID: r.ID}); !entry.IsCheckpoint() {
+	if !codec.IsCheckpointEntry(r.Name, r.ID) {
 		t.resultBytes += len(r.Value) + len(r.Error)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // A goroutine that outlives its handler or its part gets an error from each effect, and nobody sees that error. If the
@@ -91,7 +92,7 @@ var strayReports lateReports
 
 // reportStray logs an effect whose context belongs to no message, such as context.Background().
 func reportStray(name string) {
-	name = ledger.Cut(name, ledger.MaxName)
+	name = record.Cut(name, ledger.MaxName)
 	if omitted, isDue := strayReports.admit(name, maxStrayNames); isDue {
 		slog.Warn("profiler: an effect never runs, because its context belongs to no message; pass it the context "+
 			"of the handler, and wait for its goroutine, or start a durable workflow before you answer",
@@ -143,6 +144,6 @@ func (a *attempt) reportMistake(kind ledger.Mode, effect, path string) {
 		Workflow: a.workflow.name,
 		Message:  a.id,
 		Effect:   effect,
-		Error:    ledger.Cut(path, ledger.MaxError),
+		Error:    record.Cut(path, ledger.MaxError),
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/storedjson"
 )
 
@@ -95,7 +96,7 @@ func (a *attempt) reportMisfit(end *ledger.Call) {
 	// The text of a permanent error stays as it is, because later calls of Deliver return it to the program. That does
 	// not apply to an HTTP request, whose repetition gets the stored response. Any other error gets the description of
 	// the misfit, which quotes no part of the result.
-	isRequest := a.origin == ledger.FromRequest
+	isRequest := a.origin == record.FromRequest
 	isReplayed := end.Mode == ledger.Permanent && !isRequest
 	if end.Mode != ledger.Completed && !isReplayed {
 		if strings.Contains(end.Error, m.err.Error()) {
@@ -104,5 +105,5 @@ func (a *attempt) reportMisfit(end *ledger.Call) {
 			end.Error += ", after: " + m.text
 		}
 	}
-	end.Error = ledger.Cut(end.Error, ledger.MaxError)
+	end.Error = record.Cut(end.Error, ledger.MaxError)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/effort"
 )
@@ -96,7 +97,7 @@ func newWorld(t *testing.T, seed uint64, rehearses bool) *world {
 		return nil
 	}}
 	t.Cleanup(func() {
-		if err := ledger.CheckTransitions(); err != nil {
+		if err := record.CheckTransitions(); err != nil {
 			t.Error(err)
 		}
 	})
@@ -212,7 +213,7 @@ func (w *world) source(name modelName) {
 			w.mu.Unlock()
 		case profiler.IsPermanent(err):
 			for _, r := range w.cluster.Records() {
-				if r.Workflow == name.workflow && r.ID() == name.id {
+				if r.Workflow == name.workflow && r.ID == name.id {
 					_ = m.l.Retry(r.Key) // the other source may have been faster
 				}
 			}
@@ -321,10 +322,10 @@ func (w *world) checkRecords() {
 	}
 
 	for _, r := range records {
-		if r.State != ledger.StateDone {
-			w.t.Errorf("%s has the state %d", r.Key, r.State)
+		if r.Stage() != record.StageDone {
+			w.t.Errorf("%s has the stage %v", r.Key, r.Stage())
 		}
-		effects := w.messages[modelName{r.Workflow, r.ID()}].effects
+		effects := w.messages[modelName{r.Workflow, r.ID}].effects
 		if card, invoice := effects["card"], effects["invoice"]; card.committed && invoice != nil && invoice.calls > 0 {
 			w.t.Errorf("%s was paid by card and by invoice", r.Key)
 		}

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -89,15 +89,15 @@ func (trip *modelTrip) deliver() {
 
 func (trip *modelTrip) check() {
 	t, records := trip.w.t, trip.w.cluster.Records()
-	r := records[slices.IndexFunc(records, func(r ledger.Record) bool { return r.Key == trip.id })]
-	if len(r.Undos()) == 0 || r.State == ledger.StateCancelled {
+	r := records[slices.IndexFunc(records, func(r record.Record) bool { return r.Key == trip.id })]
+	if len(r.UndoEffects()) == 0 || r.Stage() == record.StageCancelled {
 		return
 	}
 	for i, b := range trip.parts {
-		isIt := func(e ledger.Effect) bool { return e.ID == fmt.Sprint(i) }
+		isIt := func(e record.Effect) bool { return e.ID == fmt.Sprint(i) }
 		switch {
 		case trip.undoesAll && (b.booked || r.Loose.IsSet()):
-			t.Errorf("%s has undone everything, but has %+v and the loose end %q", trip.id, b, r.Loose)
+			t.Errorf("%s has undone everything, but has %+v and the loose end %+v", trip.id, b, r.Loose)
 		case !b.booked, b.answered:
 		case !r.Loose.IsSet(), !slices.ContainsFunc(r.Unknown(), isIt):
 			t.Errorf("%s keeps the booking %d without advice", trip.id, i)

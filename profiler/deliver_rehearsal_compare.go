@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // This file compares the last run of a rehearsal with the earlier ones. It only warns, because a correct handler can
@@ -164,7 +165,7 @@ func (e *runEnd) handlerText() []byte {
 	if e.err == nil || e.eachText == "" {
 		return []byte(failureText(e.err))
 	}
-	return []byte(ledger.Cut(strings.ReplaceAll(textOf(e.err), e.eachText, "the error of Each"), ledger.MaxError))
+	return []byte(record.Cut(strings.ReplaceAll(textOf(e.err), e.eachText, "the error of Each"), ledger.MaxError))
 }
 
 func describeOutcome(err error) string {

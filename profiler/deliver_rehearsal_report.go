@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // This file reports on a rehearsal to the log, and to the instance, which prints a summary when it ends.
@@ -24,7 +25,7 @@ func (s *Step) warnOfNoRehearsal(why string) {
 }
 
 func (s *Step) rehearsalReport(mode ledger.Mode, text string) ledger.Call {
-	return ledger.Call{Op: ledger.OpRehearsal, Mode: mode, Workflow: s.name, Error: ledger.Cut(text, ledger.MaxError)}
+	return ledger.Call{Op: ledger.OpRehearsal, Mode: mode, Workflow: s.name, Error: record.Cut(text, ledger.MaxError)}
 }
 
 // warnOnceInRehearsal warns once for each workflow and cause. The effect is a part of the cause, so that an innocent

@@ -16,6 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
 )
@@ -304,7 +305,7 @@ type countingStore struct {
 	writes int
 }
 
-func (s *countingStore) Save(r *ledger.Record) error {
+func (s *countingStore) Save(r *record.Record) error {
 	s.writes++
 	return s.Store.Save(r)
 }
@@ -319,7 +320,7 @@ func TestLongRecordIsWrittenOnceForEachEffect(t *testing.T) {
 				err = effect(ctx, "ship", strconv.Itoa(i), succeed)
 			}
 			time.Sleep(10 * time.Millisecond)
-			if r := c.Records()[0]; r.Has(ledger.EffectBegun) {
+			if r := c.Records()[0]; r.Has(record.EffectBegun) {
 				t.Error("the end of the last effect is not written")
 			}
 			return err

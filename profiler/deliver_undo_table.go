@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -102,8 +104,8 @@ func (t *undoTable) owed(result error) (name string, why error) {
 	if why == nil {
 		return "", nil
 	}
-	name = cmp.Or(ledger.Cut(name, ledger.MaxName), "unnamed")
-	return name, fmt.Errorf("%w: %q: %w", ledger.ErrUndoOwed, name, why)
+	name = cmp.Or(record.Cut(name, ledger.MaxName), "unnamed")
+	return name, fmt.Errorf("%w: %q: %w", delivery.ErrUndoOwed, name, why)
 }
 
 // whyNotCalled returns the error for an owed undo that the handler has not reached.

@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -86,7 +88,7 @@ func (s *saga) deliver(t *testing.T, c *memory.Cluster, script string) (outcome 
 	}
 
 	if r.Loose.IsSet() {
-		outcome += ", check " + r.Loose.String()
+		outcome += ", check " + codec.LooseText(r.Loose)
 	}
 	return strings.Join(append(s.calls, "("+outcome+")"), " ")
 }
@@ -192,7 +194,7 @@ func TestProgramWithoutUndoCannotEndWhatOwesOne(t *testing.T) {
 		s := l.NewSession()
 		s.Post(ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: "o-17"})
 		_, err := s.Call(ledger.Call{Op: ledger.OpEnd, Mode: mode})
-		if state := c.Records()[0].State; !errors.Is(err, ledger.ErrUndoOwed) || state != ledger.StateInFlight {
+		if state := c.Records()[0].Stage(); !errors.Is(err, delivery.ErrUndoOwed) || state != record.StageActive {
 			t.Errorf("the end %s returns %v, and leaves the state %d", mode, err, state)
 		}
 	}

@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -19,7 +21,7 @@ import (
 func rewriteAs050(t *testing.T, c *memory.Cluster) {
 	r, store := c.Records()[0], c.Promote(false)
 	for i, e := range r.Effects {
-		r.Effects[i] = ledger.Effect{Name: e.Name, ID: e.ID, State: e.State, Tries: e.Tries, Result: e.Result}
+		r.Effects[i] = record.Effect{Name: e.Name, ID: e.ID, State: e.State, Tries: e.Tries, Result: e.Result}
 	}
 	if err := errors.Join(store.Save(&r), store.Commit()); err != nil {
 		t.Fatal(err)
@@ -89,7 +91,7 @@ func TestWhichEffectsHaveNoKnownOutcome(t *testing.T) {
 		for _, e := range r.Unknown() {
 			unknown = append(unknown, e.Name+e.ID)
 		}
-		if got := fmt.Sprint(r.Loose, " ", unknown); got != want {
+		if got := fmt.Sprint(codec.LooseText(r.Loose), " ", unknown); got != want {
 			t.Errorf("%.60q gives %q, want %q", scripts, got, want)
 		}
 	}

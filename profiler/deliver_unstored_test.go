@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -96,7 +97,7 @@ func TestRulesOfUnstoredResults(t *testing.T) {
 			r.contains(effect(ctx, "label", "", r.never), "not stored")
 			return nil
 		}))
-		r.equal(r.record().Effects[0].State, ledger.EffectFailed)
+		r.equal(r.record().Effects[0].State, record.EffectFailed)
 	})
 
 	showRule(t, "the messages around it are given up too, so that no fallback begins", func(r *rig) {
@@ -119,7 +120,7 @@ func TestRulesOfUnstoredResults(t *testing.T) {
 	showRule(t, "the message is given up before the handler goes on", func(r *rig) {
 		_ = r.deliver(func(ctx context.Context) error {
 			err := lossy(ctx)
-			r.equal(new(r.store.Load("o-1")).Stage(), ledger.StageGivenUp)
+			r.equal(new(r.store.Load("o-1")).Stage(), record.StageGivenUp)
 			return err
 		})
 	})

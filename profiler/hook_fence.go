@@ -69,7 +69,7 @@ func (s *Step) fence(ctx context.Context, began time.Time) (context.Context, con
 // fenceWithLease is like fence for a producer of r, whose context also ends with the lease, or when the ledger
 // interrupts the message. It returns the function for entry.release.
 func (s *Step) fenceWithLease(
-	ctx context.Context, began time.Time, r *record, run string,
+	ctx context.Context, began time.Time, r *recording, run string,
 ) (_ context.Context, release func(hasFailed bool)) {
 	ctx, cancel := s.fence(ctx, began)
 	ctx = &lease{Context: ctx, until: r.until, expire: func() { cancel(errPermissionExpired) }, began: began}
@@ -94,7 +94,7 @@ func (s *Step) fenceWithLease(
 func isInterruption(cause error) bool { return errors.As(cause, new(interruption)) }
 
 // interrupt ends the contexts of the running fenced steps. The ledger calls it at a cancel, and at the end of a term.
-func (r *record) interrupt(why error) {
+func (r *recording) interrupt(why error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, cancel := range r.fenced {
@@ -103,7 +103,7 @@ func (r *record) interrupt(why error) {
 }
 
 // endFenced records that a fenced step has ended. If its workflow has failed before, the last one ends the message.
-func (r *record) endFenced(run string, isInterrupted bool) {
+func (r *recording) endFenced(run string, isInterrupted bool) {
 	r.mu.Lock()
 	delete(r.fenced, run)
 	r.isInterrupted = isInterrupted
@@ -118,7 +118,7 @@ func (r *record) endFenced(run string, isInterrupted bool) {
 
 // keepLease has an instance in another process renew r.until up to the call of stop. The renewals for the message do
 // not suffice, because a fenced step may outlive its workflow.
-func (r *record) keepLease() (stop func()) {
+func (r *recording) keepLease() (stop func()) {
 	remote, ok := r.caller.(*ledger.Remote)
 	if !ok {
 		return func() {}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -59,7 +60,7 @@ func TestRulesOfAFencedStep(t *testing.T) {
 				return ctx.Err()
 			})
 		})
-		r.equal(r.stage(), ledger.StageActive)
+		r.equal(r.stage(), record.StageActive)
 	})
 
 	showRule(t, "outside of any workflow it is a message of its own, and needs an id", func(r *rig) {
@@ -67,10 +68,10 @@ func TestRulesOfAFencedStep(t *testing.T) {
 		r.wantError(send.Do(r.Context(), "", r.never), profiler.ErrNoID)
 
 		r.equal(send.Do(r.Context(), "m-1", func(context.Context) error {
-			r.equal(r.stage(), ledger.StageActive)
+			r.equal(r.stage(), record.StageActive)
 			return nil
 		}), nil)
-		r.equal(r.stage(), ledger.StageDone)
+		r.equal(r.stage(), record.StageDone)
 		r.equal(r.record().Workflow, "send")
 	})
 
@@ -94,7 +95,7 @@ func TestRulesOfAFencedStep(t *testing.T) {
 		r.equal(ctx.Err(), nil)
 
 		send.End(nil)
-		r.equal(r.stage(), ledger.StageFailed)
+		r.equal(r.stage(), record.StageFailed)
 		r.equal(once.Do(r.Context(), "o-1", succeed), nil)
 	})
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -24,12 +24,12 @@ func TestRulesOfAnInnerWorkflow(t *testing.T) {
 		outer.End(nil)
 		outer.End(new(errRan))
 		r.equal(*commits, 1)
-		r.equal(r.stage(), ledger.StageActive)
+		r.equal(r.stage(), record.StageActive)
 
 		r.equal(r.producing(succeed)(ctx), nil)
 		r.equal(*commits, 2)
 		inner.End(nil)
-		r.equal(r.stage(), ledger.StageDone)
+		r.equal(r.stage(), record.StageDone)
 	})
 
 	showRule(t, "its failure fails the message only if the outer one has returned before", func(r *rig) {
@@ -37,20 +37,20 @@ func TestRulesOfAnInnerWorkflow(t *testing.T) {
 		_, inner := beginWoven(ctx, r.p.Workflow("billing"))
 		inner.End(new(errRan))
 		outer.End(nil)
-		r.equal(r.stage(), ledger.StageDone)
+		r.equal(r.stage(), record.StageDone)
 
 		ctx, outer = beginWoven(r.Context(), r.orders)
 		_, inner = beginWoven(ctx, r.p.Workflow("billing"))
 		outer.End(nil)
 		inner.End(new(errRan))
-		r.equal(r.stage(), ledger.StageFailed)
+		r.equal(r.stage(), record.StageFailed)
 	})
 
 	showRule(t, "a wrapped message ends with its own workflow", func(r *rig) {
 		ctx, outer := r.orders.Begin(r.Context(), "o-1")
 		beginWoven(ctx, r.p.Workflow("billing"))
 		outer.End(nil)
-		r.equal(r.stage(), ledger.StageDone)
+		r.equal(r.stage(), record.StageDone)
 	})
 
 	showRule(t, "it is not refused if it begins while the outer one ends", func(r *rig) {

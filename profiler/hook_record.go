@@ -12,6 +12,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
@@ -23,8 +24,8 @@ const maxStoredPayload = 256 << 10
 
 var errTooManySteps = errors.New("too many steps of its message are running; wait for some, or make several messages")
 
-// record is the connection of one attempt of a workflow with its message in the ledger.
-type record struct {
+// recording is the connection of one attempt of a workflow with its message in the ledger.
+type recording struct {
 	profiler *Profiler
 	id       string
 	number   uint64 // identifies the attempt in the calls
@@ -50,13 +51,13 @@ type record struct {
 }
 
 // beginRecord asks the ledger to begin a message whose first step is s. After an error the step must not run.
-func (s *Step) beginRecord(ctx context.Context, id string, payload []byte) (*record, error) {
+func (s *Step) beginRecord(ctx context.Context, id string, payload []byte) (*recording, error) {
 	p := s.profiler
 	if err := p.awaitMastership(ctx); err != nil {
 		return nil, s.beginError(id, err)
 	}
 
-	r := &record{profiler: p, id: id, number: lastDelivery.Add(1)}
+	r := &recording{profiler: p, id: id, number: lastDelivery.Add(1)}
 	answer, err := r.begin(ctx, s, payload)
 	if err != nil {
 		p.warnOfLostRecord(id, err)
@@ -85,7 +86,7 @@ func (s *Step) beginRecord(ctx context.Context, id string, payload []byte) (*rec
 }
 
 // begin sends the start of the workflow s.
-func (r *record) begin(ctx context.Context, s *Step, payload []byte) (_ ledger.Answer, err error) {
+func (r *recording) begin(ctx context.Context, s *Step, payload []byte) (_ ledger.Answer, err error) {
 	if !s.profiler.canRecord(r.id) {
 		return ledger.Answer{}, fmt.Errorf("the id %.64q must be UTF-8 of at most %d bytes; encode or hash it",
 			r.id, ledger.MaxReported)
@@ -96,7 +97,7 @@ func (r *record) begin(ctx context.Context, s *Step, payload []byte) (_ ledger.A
 
 	c := ledger.Call{Op: ledger.OpBegin, Mode: ledger.Again, Message: r.id, Interrupt: r.interrupt}
 	c.Workflow = s.storedName(ledger.MaxReported)
-	c.Instance = ledger.Cut(s.instance, ledger.MaxReported)
+	c.Instance = record.Cut(s.instance, ledger.MaxReported)
 	if len(payload) <= maxStoredPayload {
 		c.Payload = payload
 	}
@@ -127,7 +128,7 @@ func (p *Profiler) canRecord(id string) bool {
 func isReportable(id string) bool { return len(id) <= ledger.MaxReported && utf8.ValidString(id) }
 
 // storedName returns the name of the step as the ledger accepts it.
-func (s *Step) storedName(limit int) string { return cmp.Or(ledger.Cut(s.name, limit), "unnamed") }
+func (s *Step) storedName(limit int) string { return cmp.Or(record.Cut(s.name, limit), "unnamed") }
 
 // storedKinds has the mode of ledger.OpStep for each kind.
 var storedKinds = map[Kind]ledger.Mode{
@@ -138,13 +139,13 @@ var storedKinds = map[Kind]ledger.Mode{
 func (s *Step) storedKind() ledger.Mode { return cmp.Or(storedKinds[s.kind], storedKinds[Service]) }
 
 // call sends a call of this attempt, and waits for the answer.
-func (r *record) call(c ledger.Call) (ledger.Answer, error) {
+func (r *recording) call(c ledger.Call) (ledger.Answer, error) {
 	c.Delivery = r.number
 	return r.caller.Call(c)
 }
 
 // post sends a call of this attempt whose answer nobody needs.
-func (r *record) post(c ledger.Call) {
+func (r *recording) post(c ledger.Call) {
 	if r.err == nil {
 		c.Delivery = r.number
 		r.caller.Post(c)
@@ -152,21 +153,21 @@ func (r *record) post(c ledger.Call) {
 }
 
 // beginStep sends the start of a step that publishes nothing.
-func (r *record) beginStep(s *Step, run string) {
+func (r *recording) beginStep(s *Step, run string) {
 	c := ledger.Call{Op: ledger.OpStep, Mode: s.storedKind(), Step: s.storedName(ledger.MaxReported), Run: run}
-	c.Instance = ledger.Cut(s.instance, ledger.MaxReported)
+	c.Instance = record.Cut(s.instance, ledger.MaxReported)
 	r.post(c)
 }
 
 // beginProducer waits until the start of a producer is committed. After an error, the ledger expects no end of it.
-func (r *record) beginProducer(s *Step, run, parcel string) error {
+func (r *recording) beginProducer(s *Step, run, parcel string) error {
 	if r.err != nil {
 		return r.err
 	}
 	r.hasProducer.Store(true)
 
 	c := ledger.Call{Op: ledger.OpPublish, Step: s.storedName(ledger.MaxReported), Run: run, Parcel: parcel}
-	c.Instance = ledger.Cut(s.instance, ledger.MaxReported)
+	c.Instance = record.Cut(s.instance, ledger.MaxReported)
 	switch {
 	case s.fenced && !s.alone:
 		c.Mode = ledger.OnSlave
@@ -191,7 +192,7 @@ func (r *record) beginProducer(s *Step, run, parcel string) error {
 // end sends the end of the workflow. It returns an error if the workflow has published, and its end is not committed.
 //
 // A failed message stays reserved until its fenced steps have ended, because its next attempt would repeat them.
-func (r *record) end(c ledger.Call) error {
+func (r *recording) end(c ledger.Call) error {
 	r.starting.Wait()
 	if r.err != nil {
 		return nil
@@ -231,7 +232,7 @@ func (p *Profiler) warnOfLostRecord(id string, err error) {
 type entry struct {
 	// The step belongs either to a delivery or to a record.
 	delivered *attempt
-	record    *record
+	record    *recording
 
 	run    string // its ledger.Call.Run; empty for a workflow that is not also a producer
 	parcel string // the parcel whose record ends with this fenced step, or ""
@@ -252,7 +253,7 @@ func (e *entry) end(failure string, took time.Duration) error {
 	c := ledger.Call{Op: ledger.OpStepEnd, Mode: ledger.Completed, Run: e.run, Took: took}
 	if failure != "" {
 		c.Mode = ledger.Failed
-		c.Error = ledger.Cut(failure, ledger.MaxError)
+		c.Error = record.Cut(failure, ledger.MaxError)
 	}
 	if e.isProducer {
 		c.Op = ledger.OpPublishEnd

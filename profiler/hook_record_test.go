@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -29,7 +30,7 @@ func (r *rig) wantDuplicate(err error, isDone bool) {
 }
 
 // stage returns the stage of the first record.
-func (r *rig) stage() ledger.Stage { return new(r.record()).Stage() }
+func (r *rig) stage() record.Stage { return new(r.record()).Stage() }
 
 // countCommits returns the number of commits from now on.
 func (r *rig) countCommits() *int {
@@ -55,7 +56,7 @@ func TestRulesOfAProducer(t *testing.T) {
 			r.equal(*commits, 2)
 
 			r.cluster.Promote(true)
-			r.equal(r.stage(), ledger.StageDone)
+			r.equal(r.stage(), record.StageDone)
 		})
 
 		showRule(t, "with "+way.name+", its workflow fails if the end is not committed", func(r *rig) {
@@ -130,7 +131,7 @@ func TestRulesOfAProducer(t *testing.T) {
 
 		go span.End(nil)
 		synctest.Wait()
-		r.equal(r.stage(), ledger.StageActive)
+		r.equal(r.stage(), record.StageActive)
 		close(committed)
 	})
 
@@ -213,13 +214,13 @@ func TestRulesOfAWorkflow(t *testing.T) {
 		r.contains(err, "pass on the context")
 
 		r.equal(r.p.Workflow("billing", profiler.Once()).Do(ctx, "o-1", succeed), nil)
-		r.equal(r.stage(), ledger.StageActive)
+		r.equal(r.stage(), record.StageActive)
 	})
 
 	showRule(t, "a panic makes its message fail", func(r *rig) {
 		defer func() {
 			r.equal(recover(), "boom")
-			r.equal(r.stage(), ledger.StageFailed)
+			r.equal(r.stage(), record.StageFailed)
 		}()
 		_ = r.orders.Do(r.Context(), "o-1", breaks)
 	})

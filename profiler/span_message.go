@@ -21,7 +21,7 @@ type message struct {
 	scope    scope         // context of the workflow; a field, to save an allocation
 
 	delivered *attempt      // nil unless Deliver or Resume has begun the message
-	record    *record       // nil unless another hook has begun it, and the profiler has a ledger
+	record    *recording    // nil unless another hook has begun it, and the profiler has a ledger
 	lastRun   atomic.Uint32 // counts the steps that the ledger has received
 
 	// The mutex of the message's shard guards the fields below.

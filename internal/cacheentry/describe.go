@@ -2,12 +2,12 @@ package cacheentry
 
 import (
 	"cmp"
-	"strings"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // DescribeEntry returns the description of an entry. The caller has to set Seq, AgeMs, Todo and Orphan,
@@ -16,7 +16,7 @@ func DescribeEntry(key string, value []byte, inFlight bool) admin.CacheEntry {
 	e := admin.CacheEntry{Size: len(value), InFlight: inFlight}
 	e.Key, e.KeyEncoding = admin.EncodeKey(key)
 
-	if m, err := mirror.Unmarshal(value); err == nil {
+	if m, err := codec.Decode(value); err == nil {
 		e.State = m.State.String()
 		e.Workflow = m.Workflow
 		e.Step = cmp.Or(m.FailedStep, m.Step)
@@ -25,15 +25,14 @@ func DescribeEntry(key string, value []byte, inFlight bool) admin.CacheEntry {
 		e.Instance = m.Instance
 		e.Epoch = m.Epoch
 
-		e.IsRun = m.Flow()
-		e.NeedsRetry = m.Flow() && m.State == mirror.Failed
-		e.Delivered = m.Delivered()
+		e.IsRun = !m.IsMessage()
+		e.NeedsRetry = e.IsRun && m.State == codec.Failed
+		e.Delivered = m.IsDelivery()
 		if e.Delivered && inFlight {
-			record := m.Record()
-			e.NeedsRetry = record.IsSetAside()
-			addEffectIDs(&e, record.Effects)
+			e.NeedsRetry = m.Stage().IsSetAside()
+			addEffectIDs(&e, m.Record().Effects)
 		}
-		e.Cancelled = m.Cancelled() && !inFlight
+		e.Cancelled = m.Stage() == record.StageCancelled && !inFlight
 
 		e.Digests = m.Digests
 		e.Parcels = m.Parcels
@@ -41,7 +40,7 @@ func DescribeEntry(key string, value []byte, inFlight bool) admin.CacheEntry {
 		for _, s := range m.Open() {
 			e.Open = append(e.Open, admin.OpenStep{
 				Step:    s.Name,
-				Kind:    strings.ToLower(s.Kind.String()),
+				Kind:    s.Kind.String(),
 				Attempt: s.Attempt,
 			})
 		}
@@ -49,7 +48,7 @@ func DescribeEntry(key string, value []byte, inFlight bool) admin.CacheEntry {
 	}
 
 	if inFlight {
-		e.State = mirror.InFlight.String()
+		e.State = codec.InFlight.String()
 	}
 	return e
 }
@@ -58,7 +57,7 @@ func DescribeEntry(key string, value []byte, inFlight bool) admin.CacheEntry {
 func DescribeItem(cache string, e admin.CacheEntry, value []byte) admin.CacheItem {
 	i := admin.CacheItem{Cache: cache, CacheEntry: e}
 	i.Value, i.Encoding = admin.EncodeValue(value)
-	if m, err := mirror.Unmarshal(value); err == nil {
+	if m, err := codec.Decode(value); err == nil {
 		i.Message = &admin.CacheMessage{
 			ID:       m.ID,
 			Workflow: m.Workflow,

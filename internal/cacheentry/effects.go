@@ -1,20 +1,15 @@
 package cacheentry
 
 import (
-	"slices"
-
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // maxEffectIDs limits the ids that an entry lists for one name, because a loop can run thousands of effects.
 const maxEffectIDs = 4
 
 // addEffectIDs lists the ids of the effects that have the same name as another one.
-func addEffectIDs(e *admin.CacheEntry, effects []ledger.Effect) {
-	isBookkeeping := func(effect ledger.Effect) bool { return effect.IsMark() || effect.IsCheckpoint() }
-	effects = slices.DeleteFunc(slices.Clone(effects), isBookkeeping)
-
+func addEffectIDs(e *admin.CacheEntry, effects []record.Effect) {
 	uses := map[string]int{}
 	for _, effect := range effects {
 		uses[effect.Name]++
@@ -24,7 +19,7 @@ func addEffectIDs(e *admin.CacheEntry, effects []ledger.Effect) {
 		if uses[effect.Name] == 1 {
 			continue
 		}
-		if effect.State == ledger.EffectCompleted {
+		if effect.State == record.EffectCompleted {
 			e.PublishedIDs = withID(e.PublishedIDs, effect)
 		} else {
 			e.DoubtIDs = withID(e.DoubtIDs, effect)
@@ -33,7 +28,7 @@ func addEffectIDs(e *admin.CacheEntry, effects []ledger.Effect) {
 }
 
 // withID adds the id of an effect to a map, which may be nil.
-func withID(ids map[string][]string, effect ledger.Effect) map[string][]string {
+func withID(ids map[string][]string, effect record.Effect) map[string][]string {
 	if ids == nil {
 		ids = map[string][]string{}
 	}

@@ -5,15 +5,15 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 func TestAnEntryListsFourIDsOfEffectsWithOneName(t *testing.T) {
-	effects := []ledger.Effect{{Name: "charge", ID: "card", State: ledger.EffectCompleted}}
+	effects := []record.Effect{{Name: "charge", ID: "card", State: record.EffectCompleted}}
 	for _, id := range []string{"a", "b", "c", "d", "e"} {
-		effects = append(effects, ledger.Effect{Name: "send", ID: id, State: ledger.EffectCompleted})
+		effects = append(effects, record.Effect{Name: "send", ID: id, State: record.EffectCompleted})
 	}
-	effects = append(effects, ledger.Effect{Name: "send", ID: "f", State: ledger.EffectBegun})
+	effects = append(effects, record.Effect{Name: "send", ID: "f", State: record.EffectBegun})
 
 	var e admin.CacheEntry
 	addEffectIDs(&e, effects)

@@ -4,19 +4,17 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
-
-// acknowledgedPrefix begins the keys of the notes that `acknowledge` stores. They look like done messages, but a filter
-// for messages must not select them.
-const acknowledgedPrefix = mirror.PartPrefix + "acknowledged/"
 
 // Fits reports whether e matches the query's State, Workflow, OlderMs and Prefix filters.
 func Fits(q admin.CacheQuery, e *admin.CacheEntry) bool {
 	if key, _ := e.RawKey(); !strings.HasPrefix(key, q.Prefix) || e.AgeMs < q.OlderMs {
 		return false
 	}
-	if strings.HasPrefix(e.Key, acknowledgedPrefix) {
+
+	// The notes of `acknowledge` look like done messages, but a filter for messages must not select them.
+	if codec.IsAcknowledgementKey(e.Key) {
 		return q.State == "" && q.Workflow == "" && q.OlderMs == 0
 	}
 

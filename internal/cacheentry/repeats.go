@@ -6,8 +6,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/mirror"
-	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 // The jar that connects a Java adapter of Interlok to this program appends one of these marks to a step's name, if the
@@ -23,19 +22,19 @@ var adapterID = regexp.MustCompile(`~[0-9a-f]{8}\.[0-9a-z]{8}(/|$)`)
 
 // addPublishes lists the steps of m that have published it in e.Published, and those that may have, or will be
 // repeated, in e.Doubt.
-func addPublishes(e *admin.CacheEntry, m *mirror.Message) {
+func addPublishes(e *admin.CacheEntry, m *codec.Envelope) {
 	// Only producers are fenced, but in an Interlok adapter any service or error handler may have had an effect too. So
 	// the message of an adapter always counts as possibly published.
 	ofAdapter := adapterID.MatchString(m.ID)
 	e.Unsettled = ofAdapter || m.Unsettled()
 
 	for _, s := range m.Steps {
-		if !s.Publish() {
+		if s.Kind != codec.Producer {
 			continue
 		}
 
 		has := func(mark string) bool { return strings.HasSuffix(s.Name, mark) && ofAdapter }
-		completed := s.Phase == profiler.Completed
+		completed := s.Phase == codec.StepCompleted
 		repeats := has(markRepeated) || has(markUnknown)
 		if completed && !has(markUnknown) && !slices.Contains(e.Published, s.Name) {
 			e.Published = append(e.Published, s.Name)

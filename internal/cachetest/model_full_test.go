@@ -272,7 +272,8 @@ func (h *fullHistory) write(key string, value []byte, inFlight bool) {
 // amendOrder lets a random order grow a little.
 func (h *fullHistory) amendOrder() {
 	id := fmt.Sprint("o-", 1+h.rng.IntN(h.orders))
-	value, _ := h.master.named.PeekMessage(id)
+	e, _ := h.master.named.PeekMessage(id)
+	value := e.Value
 	if h.master.amender.Amend(id, append(value, make([]byte, 1<<10)...)) {
 		h.count["full caches: amendments"]++
 	}

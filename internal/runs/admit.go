@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
-	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -134,14 +134,14 @@ func (t *term) beginStep(a *attempt, slot string, call flowapi.Call) {
 	s.stamp = a.stamp()
 	s.span = t.spans.begin(a.run.span.ctx, profiler.Producer, nameOf(slot), a.run.key)
 
-	// The record lists at most mirror.MaxSteps open steps. After a permanent error, parallel steps that the program has
+	// The record lists at most codec.MaxSteps open steps. After a permanent error, parallel steps that the program has
 	// skipped stay in that list. So drop the oldest, to make room for a step that reacts to the error, such as a
 	// refund.
-	if a.hasPermanentError && len(m.Steps) >= mirror.MaxSteps {
+	if a.hasPermanentError && len(m.Steps) >= codec.MaxSteps {
 		a.run.rec.closeStep(m.Steps[0].Name)
 	}
-	if len(m.Steps) < mirror.MaxSteps {
-		open := mirror.Step{Name: slot, Kind: profiler.Producer, Phase: profiler.Started, Attempt: m.Attempts}
+	if len(m.Steps) < codec.MaxSteps {
+		open := codec.Step{Name: slot, Kind: codec.Producer, Phase: codec.StepStarted, Attempt: m.Attempts}
 		m.Steps = append(m.Steps, open)
 		a.run.rec.Began[slot] = cmp.Or(s.stamp, s.began.UnixMilli())
 		if call.Digest != "" {

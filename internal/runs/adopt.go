@@ -10,7 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 // A term inherits runs from the last master. Runs also arrive from the other side of a split and by an import, and an
@@ -59,7 +59,7 @@ func (t *term) inheritRuns() {
 func (s store) awakeKeys() (keys []string) {
 	now := time.Now().UnixMilli()
 	waits := func(value []byte) bool {
-		header, _, _ := bytes.Cut(mirror.FlowPayload(value), []byte("\n"))
+		header, _, _ := bytes.Cut(codec.FlowPayload(value), []byte("\n"))
 		return wakeOf(header) > now || bytes.Contains(header, []byte(`behind":true`))
 	}
 	s.named.WalkInFlightExcept("", waits, func(e *cache.Entry) bool {
@@ -167,11 +167,11 @@ func (t *term) readChanges() (arrived []string) {
 func ownerOf(stored string) (key, page string) {
 	id, _, _ := strings.Cut(stored, "\x1f") // the cache adds a suffix if a map has an entry with the same key
 	switch {
-	case strings.HasPrefix(id, mirror.RunPrefix):
+	case strings.HasPrefix(id, codec.RunPrefix):
 		return id, ""
-	case mirror.IsPart(id):
-		_, name, _ := strings.Cut(id[len(mirror.PartPrefix):], "/")
-		return mirror.RunPrefix + name, id
+	case codec.IsNoteKey(id):
+		_, name, _ := strings.Cut(id[len(codec.NotePrefix):], "/")
+		return codec.RunPrefix + name, id
 	}
 	return "", ""
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 // unreadTerm returns a term that has read nothing yet. Its cache has the run "open", and the runs "0", "1" and so on,
@@ -17,7 +17,7 @@ func unreadTerm(t *testing.T, sleepers int) (*side, *term) {
 	a.End()
 	save := func(id string, h Header) {
 		h.Format, h.State = formatScopes, flowapi.Running
-		rec := &Record{Header: h, Message: mirror.Message{ID: keyOf(named(id)), Workflow: "w"}}
+		rec := &Record{Header: h, Message: codec.Envelope{ID: keyOf(named(id)), Workflow: "w"}}
 		rec.add(Event{Type: EventStarted, Value: []byte(text(pageThreshold))})
 		_, err := a.store.save(rec)
 		a.must(err)
@@ -35,7 +35,7 @@ func TestSleepersAreAdoptedLastAndThenLeftAlone(t *testing.T) {
 	const sleepers = adoptAtOnce + 1
 	a, term := unreadTerm(t, sleepers)
 	knownAtFirst := 0
-	term.store.get = func(id string) (mirror.Message, bool) {
+	term.store.get = func(id string) (codec.Envelope, bool) {
 		if knownAtFirst == 0 && term.loaded.Load() {
 			knownAtFirst = len(term.runs)
 		}
@@ -72,7 +72,7 @@ func TestRemovedSleeperIsForgotten(t *testing.T) {
 			}
 			term.reconcile()
 			page, _ := a.store.get(pageKey("flow/w/0", 1))
-			if open := term.tallies()["w"].open; open != 2 || page.State != mirror.Done {
+			if open := term.tallies()["w"].open; open != 2 || page.State != codec.Done {
 				t.Errorf("%d runs are open, and the page of the removed one is %v", open, page.State)
 			}
 			if term.reconcile(); len(term.inFlight.toRecheck) > 0 || len(term.inFlight.pages) != 2 {

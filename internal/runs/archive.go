@@ -8,7 +8,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/archive"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 // When the cache evicts a finished run, the archive keeps its key, its state and the digest of its input, so that a
@@ -20,7 +20,7 @@ import (
 func (s store) findArchived(key string) (_ archive.Item, state string) {
 	for _, item := range s.archive.Find(key) {
 		var h Header
-		rest, _ := mirror.Unmarshal(item.Outcome) // The outcome of anything but a run has no header.
+		rest, _ := codec.Decode(item.Outcome) // The outcome of anything but a run has no header.
 		if json.Unmarshal(rest.Payload, &h) == nil {
 			return item, h.State
 		}

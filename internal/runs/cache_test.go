@@ -9,8 +9,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
-	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 // These tests are about a cache that is full, evicts, or is changed by an operator.
@@ -82,7 +82,7 @@ func TestImportInAnyOrder(t *testing.T) {
 		to.must(to.store.named.PutInFlight(t.Context(), key, e.Value))
 		term.reconcile()
 	}
-	if page, _ := to.store.get("flow-part/1/w/early"); page.State != mirror.InFlight {
+	if page, _ := to.store.get("flow-part/1/w/early"); page.State != codec.InFlight {
 		t.Errorf("the page of an unfinished run is %v", page.State)
 	}
 	if state := to.state("late"); state != flowapi.Running {
@@ -113,7 +113,7 @@ func TestCursorOutlastsABusyWorkflow(t *testing.T) {
 	q, tick := hourly(a)
 	for n := range 100 {
 		tick(0)
-		_, err := a.store.write(mirror.Message{ID: fmt.Sprint(n)}, false)
+		_, err := a.store.write(codec.Envelope{ID: fmt.Sprint(n)}, false)
 		a.must(err)
 	}
 	q.schedule = schedule{times: q.schedule.times} // as on the next master
@@ -144,14 +144,14 @@ func TestScheduleThatReturnsBeginsAnew(t *testing.T) {
 
 // The ids of a quiet workflow stay known on the next master too, and are forgotten in order.
 func TestBusyWorkflowLeavesAQuietOneItsShare(t *testing.T) {
-	for name, maps := range map[string]*cache.Maps{"command": nil, "package ha": {MessageID: mirror.ID}} {
+	for name, maps := range map[string]*cache.Maps{"command": nil, "package ha": {MessageID: codec.ID}} {
 		t.Run(name, func(t *testing.T) {
 			a, b := pair(t, func(c *cache.Config) {
 				c.Caches, c.Maps = []cache.Spec{{Name: cache.DefaultName, MaxEntries: 40, Eternal: true}}, maps
 			})
 			finish := func(s *side, workflow string, from, to int) {
 				for n := from; n < to; n++ {
-					_, err := s.store.write(mirror.Message{ID: fmt.Sprint(workflow, n), Workflow: workflow}, false)
+					_, err := s.store.write(codec.Envelope{ID: fmt.Sprint(workflow, n), Workflow: workflow}, false)
 					s.must(err)
 				}
 				s.must(s.cfg.Cache.HeldOrAlone(t.Context(), s.cfg.Cache.Pos()))
@@ -176,7 +176,7 @@ func TestBusyWorkflowLeavesAQuietOneItsShare(t *testing.T) {
 func TestScheduleThatTheMasterLacksIsAProblem(t *testing.T) {
 	a, b := pair(t, nil)
 	payload := appendLine(nil, cursor{format, "@hourly", "UTC", time.Now().Add(-time.Hour)})
-	_, err := a.store.write(mirror.Message{ID: cursorPrefix + "report", Payload: payload}, false)
+	_, err := a.store.write(codec.Envelope{ID: cursorPrefix + "report", Payload: payload}, false)
 	a.must(err)
 	a.start("1") // waits for the commit
 	b.lead(2, a)

@@ -12,8 +12,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
-	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 var _ flowapi.Console = (*Engine)(nil)
@@ -65,7 +65,7 @@ func (e *Engine) State(ctx context.Context, r flowapi.Run) (s flowapi.RunState, 
 var builtinSteps = []string{"(sleep)", "(wait)", "(items)", "(input)", "(signal)"}
 
 // stateOf returns the summary of a stored run, without its input, steps and result.
-func (e *Engine) stateOf(id string, m *mirror.Message, h *Header) flowapi.RunState {
+func (e *Engine) stateOf(id string, m *codec.Envelope, h *Header) flowapi.RunState {
 	s := flowapi.RunState{
 		ID:        id,
 		State:     h.State,
@@ -83,16 +83,16 @@ func (e *Engine) stateOf(id string, m *mirror.Message, h *Header) flowapi.RunSta
 
 // walkRuns calls visit for the runs of the workflow q.Workflow, or of all workflows if that is empty. If q asks for a
 // phase, or for runs that are running or given up, it reads only the unfinished runs.
-func (e *Engine) walkRuns(ctx context.Context, q flowapi.RunQuery, visit func(*mirror.Message)) {
-	prefix := mirror.RunPrefix
+func (e *Engine) walkRuns(ctx context.Context, q flowapi.RunQuery, visit func(*codec.Envelope)) {
+	prefix := codec.RunPrefix
 	if q.Workflow != "" {
 		prefix += q.Workflow + "/"
 	}
 
 	isWanted := func(key string) bool { return strings.HasPrefix(key, prefix) }
-	var m mirror.Message
+	var m codec.Envelope
 	read := func(entry *cache.Entry) {
-		m, _ = mirror.Unmarshal(entry.Value) // a value that is no message has no header, so visit skips it
+		m, _ = codec.Decode(entry.Value) // a value that is no message has no header, so visit skips it
 		visit(&m)
 	}
 
@@ -137,7 +137,7 @@ func (e *Engine) List(ctx context.Context, q flowapi.RunQuery) (l flowapi.RunLis
 		}
 	}
 
-	e.walkRuns(ctx, q, func(m *mirror.Message) {
+	e.walkRuns(ctx, q, func(m *codec.Envelope) {
 		state, created, _ := PeekHeader(m)
 		beforePage := q.After != "" && created > after.StartedMs
 		if cmp.Or(q.State, state) != state || created < oldest || beforePage {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 // BenchmarkRun measures what the engine spends on a run of three steps, without slaves or a disk.
@@ -22,8 +21,7 @@ func BenchmarkRun(b *testing.B) {
 	must(err)
 	defer func() { _ = c.Close() }()
 	must(c.Promote(cache.Reign{Epoch: 1, Instance: c.Instance()}))
-	m, _ := mirror.New(mirror.Config{Cache: c})
-	e, _ := New(Config{Cache: c, Get: m.Get, Master: func() bool { return true }, Other: func() string { return "" }})
+	e, _ := New(Config{Cache: c, Master: func() bool { return true }, Other: func() string { return "" }})
 	e.store.awaitCommit = func(context.Context, cache.Pos) error { return nil }
 	e.Open()
 	defer e.End()

@@ -24,9 +24,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
-	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -39,11 +39,10 @@ const (
 // Config has what the engine needs of its instance.
 type Config struct {
 	Cache    *cache.Cache
-	Get      func(id string) (mirror.Message, bool) // reads a message from the default cache
-	Profiler *profiler.Profiler                     // receives the steps, for its plugins; may be nil
-	Instance string                                 // name of this instance
-	Master   func() bool                            // reports whether this instance is surely master now
-	Other    func() string                          // returns the name of the master if that is another instance
+	Profiler *profiler.Profiler // receives the steps, for its plugins; may be nil
+	Instance string             // name of this instance
+	Master   func() bool        // reports whether this instance is surely master now
+	Other    func() string      // returns the name of the master if that is another instance
 	// ReportedBefore returns the ids of the reported messages that have been in progress since before the given time.
 	// It may be nil.
 	ReportedBefore func(time.Time) []string
@@ -67,7 +66,14 @@ type Engine struct {
 // New returns an engine without a term.
 func New(cfg Config) (*Engine, error) {
 	named, err := cfg.Cache.Named(cache.DefaultName)
-	s := store{named, cfg.Get, named.Write, cfg.Cache.HeldOrAlone, cfg.Cache.Archive()}
+	get := func(key string) (codec.Envelope, bool) {
+		e, _ := named.Message(key)
+		envelope, err := codec.Decode(e.Value) // A missing entry has no value.
+		envelope.Diverged = e.Orphan != nil
+		return envelope, err == nil
+	}
+
+	s := store{named, get, named.Write, cfg.Cache.HeldOrAlone, cfg.Cache.Archive()}
 	return &Engine{cfg: cfg, store: s}, err
 }
 
@@ -244,7 +250,7 @@ func (e *Engine) Read(r flowapi.Run) (*Record, []Event, error) {
 // operator.
 func (e *Engine) Runs(key string) bool {
 	t := e.current()
-	if t == nil || !strings.HasPrefix(key, mirror.RunPrefix) {
+	if t == nil || !strings.HasPrefix(key, codec.RunPrefix) {
 		return false
 	}
 

@@ -6,14 +6,14 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 func FuzzPeekHeaderAgreesWithHeaderOf(f *testing.F) {
 	f.Add("done", int64(1_800_000_000_000), []byte(`1,"created":5,"state":"failed"}`))
 	f.Add("given-up", int64(0), []byte(`1,"state":"`))
 	f.Fuzz(func(t *testing.T, state string, created int64, rest []byte) {
-		m := mirror.Message{ID: "flow/w/1", Payload: append([]byte(mirror.FlowMark), rest...)}
+		m := codec.Envelope{ID: "flow/w/1", Payload: append([]byte(codec.FlowMark), rest...)}
 		_, _, peeked := PeekHeader(&m)
 		if _, _, decoded := HeaderOf(&m); decoded && !peeked {
 			t.Errorf("%s is not recognised", m.Payload)

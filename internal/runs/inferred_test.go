@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 func TestLastBegun(t *testing.T) {
@@ -47,7 +47,7 @@ func TestSuccessorKnowsOfARefundThatHasBegun(t *testing.T) {
 	a.work(w)
 	a.start("1")
 	task := <-a.tasks
-	for n := range mirror.MaxSteps + 1 {
+	for n := range codec.MaxSteps + 1 {
 		a.report(task, flowapi.Report{Op: flowapi.OpBegin, Step: fmt.Sprint("ship#", n+1)})
 	}
 	a.report(task, flowapi.Report{Op: flowapi.OpFail, Step: "ship#1", Permanent: true})

@@ -7,7 +7,7 @@ import (
 	"unicode"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 var escapeStep = strings.NewReplacer("%", "%25", "/", "%2F")
@@ -15,7 +15,7 @@ var escapeStep = strings.NewReplacer("%", "%25", "/", "%2F")
 // stepKey returns the idempotency key of a step. A key that is no valid HTTP header is percent-encoded, and begins with
 // a slash, which no other key does. A run that is stored without ASCIIKeys keeps its plain keys.
 func (r *Record) stepKey(slot string) string {
-	key := r.Message.ID[len(mirror.RunPrefix):] + "/" + escapeStep.Replace(slot)
+	key := r.Message.ID[len(codec.RunPrefix):] + "/" + escapeStep.Replace(slot)
 	valid := key[0] != ' ' && !strings.ContainsFunc(key, func(c rune) bool { return c > unicode.MaxASCII })
 	if valid || !r.ASCIIKeys {
 		return key
@@ -36,7 +36,7 @@ func (r *Record) stepKey(slot string) string {
 // of a child is the idempotency key of the step that has started it. If the id has an alias, parent is the key of no
 // run; see chain.go.
 func parentOf(child string) (parent, signal string) {
-	_, id, _ := strings.Cut(child[len(mirror.RunPrefix):], "/")
+	_, id, _ := strings.Cut(child[len(codec.RunPrefix):], "/")
 	return SplitStepKey(id)
 }
 
@@ -47,12 +47,12 @@ func SplitStepKey(key string) (run, step string) {
 	if encoded {
 		run, _ = url.PathUnescape(run) // a malformed key names no run
 	}
-	return mirror.RunPrefix + run, key[cut+1:]
+	return codec.RunPrefix + run, key[cut+1:]
 }
 
 // IsChild reports whether a key of the cache has the form of a child's, flow/WORKFLOW/PARENT/(WORKFLOW)#n.
 func IsChild(key string) bool {
-	return strings.HasPrefix(key, mirror.RunPrefix) && startsChild(key[strings.LastIndexByte(key, '/')+1:])
+	return strings.HasPrefix(key, codec.RunPrefix) && startsChild(key[strings.LastIndexByte(key, '/')+1:])
 }
 
 // startsChild reports whether a step has the form (WORKFLOW)#n.
@@ -62,7 +62,7 @@ func startsChild(slot string) bool {
 
 // runOf returns the workflow and the id of the run with this key.
 func runOf(key string) flowapi.Run {
-	workflow, id, _ := strings.Cut(strings.TrimPrefix(key, mirror.RunPrefix), "/")
+	workflow, id, _ := strings.Cut(strings.TrimPrefix(key, codec.RunPrefix), "/")
 	return flowapi.Run{Workflow: workflow, ID: id}
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/flow"
 	"github.com/interlok-ha/interlok-ha/internal/cachetest"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 // The ways in which a lab is interrupted after a write.
@@ -119,13 +119,12 @@ func (l *lab) elect() {
 	c, err := cache.Open(cache.Config{
 		Cluster: "lab", Name: "a", Network: host, Bind: netip.AddrPortFrom(host.Addr(), 0), MaxBytes: l.memory,
 		MaxInFlight: labInFlight, Awaited: IsChild,
-		RingBytes: 1 << 20, PartPrefix: mirror.PartPrefix, Now: func() time.Duration { return time.Since(began) },
+		RingBytes: 1 << 20, PartPrefix: codec.NotePrefix, Now: func() time.Duration { return time.Since(began) },
 	})
 	if err != nil || c.Promote(cache.Reign{Epoch: uint64(l.writes + 1), Instance: c.Instance()}) != nil {
 		panic(err)
 	}
-	m, _ := mirror.New(mirror.Config{Cache: c})
-	e, _ := New(Config{Cache: c, Get: m.Get, Master: func() bool { return true }, Other: func() string { return "" }})
+	e, _ := New(Config{Cache: c, Master: func() bool { return true }, Other: func() string { return "" }})
 	put, dead := e.store.put, false
 	isolated := false
 	for _, w := range l.log {

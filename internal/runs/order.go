@@ -12,8 +12,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
-	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 // The unfinished runs of a workflow with one order key form a lane. One of them has the turn, and only that one enters
@@ -96,7 +96,7 @@ func (t *term) checkLaneRoom(n flowapi.Run, parent string) error {
 
 	// The query names no particular run, because the cache exempts children from its limit of entries.
 	entries := len(t.runs) + len(t.inFlight.pages)
-	if hasMemory && t.store.named.Room(mirror.RunPrefix, 0, entries) == nil {
+	if hasMemory && t.store.named.Room(codec.RunPrefix, 0, entries) == nil {
 		return nil
 	}
 
@@ -278,7 +278,7 @@ func (t *term) childInOwnWorkflow(parent *attempt, signal string) *run {
 	// The signal has the workflow's name in an escaped form, so only its number is used.
 	workflow := parent.run.queue.name
 	slot := flowapi.FitStepName("("+workflow+")") + signal[strings.LastIndexByte(signal, '#'):]
-	key := mirror.RunPrefix + workflow + "/" + parent.key(slot)
+	key := codec.RunPrefix + workflow + "/" + parent.key(slot)
 	if signalOf(key) != signal {
 		return nil
 	}

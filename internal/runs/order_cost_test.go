@@ -11,7 +11,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 // backlog is an engine without slaves or a disk, in which runs wait. The benchmark plays the program.
@@ -34,26 +33,6 @@ func newBacklog(b *testing.B, runs, keys int) *backlog {
 	l.must(err)
 	l.must(c.Promote(cache.Reign{Epoch: 1, Instance: c.Instance()}))
 
-	m, err := mirror.New(mirror.Config{Cache: c})
-	l.must(err)
-	l.Engine, err = New(Config{
-		Cache:  c,
-		Get:    m.Get,
-		Master: func() bool { return true },
-		Other:  func() string { return "" },
-	})
-	l.must(err)
-
-	l.store.awaitCommit = func(context.Context, cache.Pos) error { return nil }
-	l.Open()
-	b.Cleanup(func() {
-		l.End()
-		_ = c.Close()
-	})
-
-	for range runs {
-		l.start()
-	}
 	b.ReportAllocs()
 	return l
 }

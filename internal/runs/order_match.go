@@ -3,7 +3,7 @@ package runs
 import (
 	"bytes"
 
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 // OrderKeyMatcher recognises the stored runs with one order key.
@@ -21,7 +21,7 @@ func MatchOrderKey(key string) *OrderKeyMatcher {
 // Matches reports whether a message stores a run with the order key. A listing calls it for every message, so it first
 // searches the raw header for the JSON field. A header that contains the field is then decoded, because a run's result
 // can contain the same text.
-func (o *OrderKeyMatcher) Matches(m *mirror.Message) bool {
+func (o *OrderKeyMatcher) Matches(m *codec.Envelope) bool {
 	line, _, _ := bytes.Cut(m.Payload, []byte("\n"))
 	if !bytes.Contains(line, o.field) {
 		return false

@@ -15,7 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/flow"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 var oneKey = flow.OrderBy(func(int) string { return "k" })
@@ -74,7 +74,7 @@ func (l *lab) expectAdvice(text string, want bool) {
 func (l *lab) importRun(id string, place uint64) {
 	rec := &Record{
 		Header:  Header{State: flowapi.Running, OrderKey: "k", Place: 1<<40 + place, Behind: true},
-		Message: mirror.Message{ID: keyOf(named(id)), Workflow: "w"},
+		Message: codec.Envelope{ID: keyOf(named(id)), Workflow: "w"},
 	}
 	rec.add(Event{Type: EventStarted, Value: []byte("0")})
 	_, err := l.master().store.save(rec)

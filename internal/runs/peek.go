@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 // Lines is the journal of a run as undecoded lines of JSON. Listing runs reads many journals but needs few of their
@@ -16,7 +16,7 @@ type Lines []byte
 
 // PeekJournal returns the journal of the run that a message stores, or nil if a part of it was evicted. Unlike
 // [Engine.Read], it does not change the order of eviction.
-func PeekJournal(m *mirror.Message, blocks func() cache.Blocks) (all Lines) {
+func PeekJournal(m *codec.Envelope, blocks func() cache.Blocks) (all Lines) {
 	header, tail, _ := bytes.Cut(m.Payload, []byte("\n"))
 	if !bytes.Contains(header, []byte(`"pages":`)) {
 		return tail
@@ -29,7 +29,7 @@ func PeekJournal(m *mirror.Message, blocks func() cache.Blocks) (all Lines) {
 		if !ok {
 			return nil
 		}
-		all = append(all, bytes.TrimPrefix(mirror.FlowPayload(e.Value), []byte(pageMark))...)
+		all = append(all, bytes.TrimPrefix(codec.FlowPayload(e.Value), []byte(pageMark))...)
 	}
 	return append(all, tail...)
 }

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 // PhaseOf returns the phase of the run that m stores, or "" if that is not running. The phase follows from the stored
 // record, so slaves have it too, whichever release the master runs.
-func (e *Engine) PhaseOf(m *mirror.Message, h *Header) string {
+func (e *Engine) PhaseOf(m *codec.Envelope, h *Header) string {
 	switch {
 	case h.State != flowapi.Running:
 		return ""
@@ -30,7 +30,7 @@ func (e *Engine) PhaseOf(m *mirror.Message, h *Header) string {
 
 // awaitsTry reports whether a failed step of a run is waiting for its next try. Listing the runs calls it for each
 // waiting run, so it decodes only the lines that may matter.
-func (s store) awaitsTry(m *mirror.Message, h *Header) (awaits bool) {
+func (s store) awaitsTry(m *codec.Envelope, h *Header) (awaits bool) {
 	_, lines, _ := bytes.Cut(m.Payload, []byte("\n"))
 	var paged []byte
 	for n := 1; n <= h.Pages; n++ {

@@ -17,7 +17,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/flow"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/effort"
 	"github.com/interlok-ha/interlok-ha/test/findings"
@@ -195,7 +195,7 @@ func TestRetryReachesOnlyAChildThatIsStillNeeded(t *testing.T) {
 }
 
 func TestKeysOfStoredRunsStay(t *testing.T) {
-	rec := Record{Message: mirror.Message{ID: "flow/w/é%"}}
+	rec := Record{Message: codec.Envelope{ID: "flow/w/é%"}}
 	stored := rec.stepKey("a#1")
 	rec.ASCIIKeys = true
 	key := rec.stepKey("a#1")

@@ -188,7 +188,7 @@ func (e *Engine) overdueHookFindings(limit time.Duration) (all []admin.Finding) 
 	slices.Sort(ids)
 
 	for _, id := range ids[:min(len(ids), mostRead)] {
-		m, _ := e.cfg.Get(id)
+		m, _ := e.store.get(id)
 		open := m.Open()
 		since := time.UnixMilli(m.Updated)
 		if len(open) > 0 && time.Since(since) > limit && !seen[m.Workflow] {

@@ -12,10 +12,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/archive"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
-// A run is stored as a [mirror.Message] with the id flow/WORKFLOW/ID. Its payload is lines of JSON: a Header, and
+// A run is stored as a [codec.Envelope] with the id flow/WORKFLOW/ID. Its payload is lines of JSON: a Header, and
 // then the newest events of the run's journal. Older events move to pages, flow-part/N/WORKFLOW/ID, so that a step
 // costs the same however many came before it. A short run has no pages. The entries of a run are in flight, and so
 // safe from eviction, until it is done, has failed or was cancelled.
@@ -33,7 +33,7 @@ const formatScopes = 2
 const formatOrdered = 3
 
 // pageMark is the first line of a page.
-const pageMark = mirror.FlowMark + "1}\n"
+const pageMark = codec.FlowMark + "1}\n"
 
 // Header is the state of a run. Times are milliseconds since 1970, by the clock of the instance that wrote them.
 type Header struct {
@@ -139,15 +139,15 @@ type Event struct {
 // Record is a run as it is stored.
 type Record struct {
 	Header
-	Message mirror.Message // its State and Payload follow from the other fields
+	Message codec.Envelope // its State and Payload follow from the other fields
 	tail    []byte         // the events that are in no page
 	stored  bool           // whether the run was ever written to the cache
 }
 
-func keyOf(r flowapi.Run) string { return mirror.RunPrefix + r.Workflow + "/" + r.ID }
+func keyOf(r flowapi.Run) string { return codec.RunPrefix + r.Workflow + "/" + r.ID }
 
 func pageKey(runKey string, n int) string {
-	return fmt.Sprintf("%s%d/%s", mirror.PartPrefix, n, runKey[len(mirror.RunPrefix):])
+	return fmt.Sprintf("%s%d/%s", codec.NotePrefix, n, runKey[len(codec.RunPrefix):])
 }
 
 // lineEncoder encodes into its own buffer. A run has a dozen lines, so encoders are reused.
@@ -183,7 +183,7 @@ func (r *Record) add(e Event) {
 
 // closeStep removes a step from the open ones.
 func (r *Record) closeStep(slot string) {
-	r.Message.Steps = slices.DeleteFunc(r.Message.Steps, func(open mirror.Step) bool { return open.Name == slot })
+	r.Message.Steps = slices.DeleteFunc(r.Message.Steps, func(open codec.Step) bool { return open.Name == slot })
 	delete(r.Began, slot)
 	delete(r.Calls, slot)
 }
@@ -209,7 +209,7 @@ func (r *Record) outcome() flowapi.Outcome {
 // store reads and writes records in the default cache. It does not wait for slaves.
 type store struct {
 	named       *cache.Named
-	get         func(id string) (mirror.Message, bool)
+	get         func(key string) (codec.Envelope, bool)
 	put         func(ctx context.Context, key string, value []byte, inFlight bool) (cache.Pos, error)
 	awaitCommit func(context.Context, cache.Pos) error // waits for the commit
 	archive     archive.Store
@@ -224,7 +224,7 @@ func (s store) load(key string) (*Record, error) {
 
 	line, tail, _ := bytes.Cut(msg.Payload, []byte("\n"))
 	r := &Record{Message: msg, tail: tail, stored: true}
-	if !msg.Flow() || json.Unmarshal(line, &r.Header) != nil {
+	if msg.IsMessage() || json.Unmarshal(line, &r.Header) != nil {
 		return nil, fmt.Errorf("the message %q is no run of a workflow; choose another id", key)
 	}
 	if r.Format != format && r.Format != formatScopes && r.Format != formatOrdered {
@@ -265,7 +265,7 @@ var buffers = sync.Pool{New: func() any { return new([]byte) }}
 func (s store) save(r *Record) (cache.Pos, error) {
 	for len(r.tail) > pageThreshold {
 		size := min(len(r.tail), maxPage)
-		page := mirror.Message{ID: pageKey(r.Message.ID, r.Pages+1)}
+		page := codec.Envelope{ID: pageKey(r.Message.ID, r.Pages+1)}
 		page.Payload = append([]byte(pageMark), r.tail[:size]...)
 		_, err := s.write(page, r.pinned())
 		if err != nil && len(r.tail) > maxPage {
@@ -293,7 +293,7 @@ func (s store) save(r *Record) (cache.Pos, error) {
 	// As a message, a run that was given up or cancelled counts as failed too. For a run that is running or done, write
 	// chooses the state.
 	if r.State != flowapi.Running && r.State != flowapi.Done {
-		msg.State = mirror.Failed
+		msg.State = codec.Failed
 	} else {
 		msg.State = 0
 	}
@@ -301,11 +301,11 @@ func (s store) save(r *Record) (cache.Pos, error) {
 }
 
 // write stores a message. One without a state is in flight if it is pinned, and otherwise done.
-func (s store) write(msg mirror.Message, pinned bool) (cache.Pos, error) {
+func (s store) write(msg codec.Envelope, pinned bool) (cache.Pos, error) {
 	if msg.State == 0 {
-		msg.State = mirror.Done
+		msg.State = codec.Done
 		if pinned {
-			msg.State = mirror.InFlight
+			msg.State = codec.InFlight
 		}
 	}
 
@@ -321,7 +321,7 @@ func (s store) write(msg mirror.Message, pinned bool) (cache.Pos, error) {
 
 // pin protects a page from eviction, or ends that protection.
 func (s store) pin(key string, pinned bool) (err error) {
-	if page, ok := s.get(key); ok && page.Flow() {
+	if page, ok := s.get(key); ok && !page.IsMessage() {
 		page.State = 0
 		_, err = s.write(page, pinned)
 	}

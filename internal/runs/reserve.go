@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
-	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 // A run frees its memory only when it ends, so runs that grow together could fill the cache before any has ended. The
@@ -100,7 +100,7 @@ func (t *term) hasRoom(r *run, growth int) bool {
 	return reserve == 0 || t.isFree(reserve+growth)
 }
 
-func (t *term) isFree(bytes int) bool { return t.store.named.Room(mirror.PartPrefix, bytes, 0) == nil }
+func (t *term) isFree(bytes int) bool { return t.store.named.Room(codec.NotePrefix, bytes, 0) == nil }
 
 // joinLine adds a run to the line for reserved memory unless it is there, and returns its member. A child counts as
 // being as old as its parent, because the parent may be waiting for it.

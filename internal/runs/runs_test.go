@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	messages "github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -30,7 +31,7 @@ type side struct {
 func newSide(t *testing.T, name string, change func(*cache.Config)) *side {
 	t.Helper()
 	s := &side{t: t, inSync: make(chan struct{}, 16), tasks: make(chan flowapi.Task, 2000)}
-	cfg := cache.Config{Cluster: "test", Name: name, SocketTimeout: time.Minute, PartPrefix: mirror.PartPrefix}
+	cfg := cache.Config{Cluster: "test", Name: name, SocketTimeout: time.Minute, PartPrefix: codec.NotePrefix}
 	cfg.WorkflowOf = mirror.WorkflowOf
 	cfg.Bind = netip.MustParseAddrPort("127.0.0.1:0")
 	cfg.OnEvent = func(e cache.Event) {
@@ -48,7 +49,7 @@ func newSide(t *testing.T, name string, change func(*cache.Config)) *side {
 	s.mirror, _ = mirror.New(mirror.Config{Cache: c})
 	p, _ := profiler.New(profiler.Config{Plugins: []profiler.Plugin{s.mirror}})
 	s.Engine, _ = New(Config{
-		Cache: c, Get: s.mirror.Get, Profiler: p, Instance: name,
+		Cache: c, Profiler: p, Instance: name,
 		ReportedBefore: s.mirror.Deliveries().(messages.Keeper).Ledger().ReportedBefore,
 		Master:         func() bool { return true }, Other: func() string { return "" },
 	})

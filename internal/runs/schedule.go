@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 const (
@@ -44,7 +44,7 @@ type cursor struct {
 	Next   time.Time `json:"next"`
 }
 
-const cursorPrefix = mirror.PartPrefix + "schedule/"
+const cursorPrefix = codec.NotePrefix + "schedule/"
 
 func cursorKey(q *queue) string { return cursorPrefix + q.name }
 
@@ -160,7 +160,7 @@ func (t *term) skipMissed(q *queue, now time.Time) {
 func (t *term) writeCursor(q *queue, now time.Time) {
 	s := &q.schedule
 	payload := appendLine(nil, cursor{format, q.settings.Cron, q.settings.Zone, s.next})
-	if at, err := t.store.write(mirror.Message{ID: cursorKey(q), Payload: payload}, false); err == nil {
+	if at, err := t.store.write(codec.Envelope{ID: cursorKey(q), Payload: payload}, false); err == nil {
 		s.stored = now
 		s.record = at.N
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
-	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 const (
@@ -103,7 +103,7 @@ type run struct {
 	span span
 }
 
-func (r *run) id() string { return r.key[len(mirror.RunPrefix)+len(r.queue.name)+1:] }
+func (r *run) id() string { return r.key[len(codec.RunPrefix)+len(r.queue.name)+1:] }
 
 // isGivenUp reports whether a run was given up. One that has ended without r.end was inherited in that state.
 func (r *run) isGivenUp() bool {
@@ -386,7 +386,7 @@ func (t *term) overwrite(n flowapi.Run, parent string) error {
 	r.inputBytes = len(n.Input)
 	r.rec = &Record{
 		Header:  Header{Format: format, State: flowapi.Running, Created: now, ASCIIKeys: true},
-		Message: mirror.Message{ID: key, Workflow: n.Workflow, Instance: t.cfg.Instance, Started: now},
+		Message: codec.Envelope{ID: key, Workflow: n.Workflow, Instance: t.cfg.Instance, Started: now},
 		tail:    make([]byte, 0, len(n.Input)+768), // room for a few steps
 	}
 

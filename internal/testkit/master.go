@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/runs"
-	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 // loneMaster runs the engine on a cache that has no peers, sockets or files.
@@ -28,7 +28,7 @@ func openLoneMaster() (*loneMaster, error) {
 		MaxInFlight: 100_000,
 		RingBytes:   1 << 20,
 		Awaited:     runs.IsChild,
-		PartPrefix:  mirror.PartPrefix,
+		PartPrefix:  codec.NotePrefix,
 		Now:         func() time.Duration { return time.Since(began) },
 	})
 	if err != nil {
@@ -45,13 +45,8 @@ func engineOn(c *cache.Cache) (*runs.Engine, error) {
 	if err := c.Promote(cache.Reign{Epoch: 1, Instance: c.Instance()}); err != nil {
 		return nil, err
 	}
-	m, err := mirror.New(mirror.Config{Cache: c})
-	if err != nil {
-		return nil, err
-	}
 	return runs.New(runs.Config{
 		Cache:    c,
-		Get:      m.Get,
 		Instance: "test",
 		Master:   func() bool { return true },
 		Other:    func() string { return "" },

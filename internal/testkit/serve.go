@@ -15,7 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 // This file serves engines to the Python package. One process serves all tests of a program, so that only the first
@@ -130,8 +130,8 @@ func (s *server) carryOut(ctx context.Context, c command) (a answer, err error) 
 	case "serves":
 		a.Serves = e.Defined()[c.Workflow]
 	case "parent":
-		parent := e.ParentOf(mirror.RunPrefix + c.Workflow + "/" + c.ID)
-		a.Workflow, a.ID, _ = strings.Cut(strings.TrimPrefix(parent, mirror.RunPrefix), "/")
+		parent := e.ParentOf(codec.RunPrefix + c.Workflow + "/" + c.ID)
+		a.Workflow, a.ID, _ = strings.Cut(strings.TrimPrefix(parent, codec.RunPrefix), "/")
 	case "retry":
 		err = e.Retry(ctx, flowapi.Run{Workflow: c.Workflow, ID: c.ID})
 	default:

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	message "github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // stepsOfAFile are the writes between the upload of the file "a" and its arrival in the folder "done".
@@ -37,7 +37,7 @@ func TestEachStepIsDurableBeforeTheNext(t *testing.T) {
 			return nil
 		}
 		r.cluster.BeforeCommit = func() error {
-			isDone := func(m ledger.Record) bool { return m.State == ledger.StateDone }
+			isDone := func(m message.Record) bool { return m.Stage() == message.StageDone }
 			if slices.ContainsFunc(r.cluster.Records(), isDone) {
 				r.post("commit")
 			}

@@ -50,7 +50,7 @@ func TestRehearsalDoesNotRestartAHandlerThatHasRemovedItsFile(t *testing.T) {
 		})
 
 		r.wantPosts("kettle", "cup", "pot")
-		if !r.ledger.Completed("files", r.cluster.Records()[0].ID()) {
+		if !r.ledger.Completed("files", r.cluster.Records()[0].ID) {
 			r.Errorf("the message is not done: %s", r.cluster.Records()[0].Error)
 		}
 	})

@@ -85,22 +85,12 @@ func (plugin) Observe([]profiler.Event) {}
 
 func (p plugin) Ledger() *ledger.Ledger { return p.ledger }
 
-// timedStore records when an attempt has begun, as the store of an instance does.
-type timedStore struct{ *memory.Store }
-
-func (s timedStore) Save(r *ledger.Record) error {
-	if r.Attempts != s.Peek(r.Key).Attempts {
-		r.Began = time.Now().UnixMilli()
-	}
-	return s.Store.Save(r)
-}
-
 // promote starts a master and its consumer. The former master's consumer keeps running, as a deposed program may.
 func (r *rig) promote() (stop func()) {
 	if r.ledger != nil {
 		r.ledger.End()
 	}
-	r.ledger = ledger.New(timedStore{r.cluster.Promote(true)})
+	r.ledger = ledger.New(r.cluster.Promote(true))
 	r.ledger.SetCluster("test", shell.Target{})
 	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{plugin{r.ledger}}})
 	r.must(err)

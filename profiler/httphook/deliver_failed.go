@@ -8,7 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // This file passes a response to Options.Failed. The middleware knows nothing about the format of that response.
@@ -17,7 +18,7 @@ import (
 const unjudgedInterval = time.Minute
 
 var (
-	errDeclaredFailure = errors.New(ledger.DeclaredError)
+	errDeclaredFailure = errors.New(codec.Word(record.DeclaredFailure, ""))
 
 	errBodyBypassed = errors.New("the handler has written it directly to Gin's writer; " +
 		"put the middleware around the engine")

@@ -7,7 +7,6 @@ import (
 	"net/http"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -51,7 +50,7 @@ func (m *middleware) refusalOf(err error, exchange *delivery.Exchange, handled b
 // unavailable logs why a request has to be sent again, and returns its answer.
 func (m *middleware) unavailable(err error) *refusal {
 	slog.Warn("httphook: a request is answered with 503", "workflow", m.step.Name(), "error", err)
-	if errors.Is(err, ledger.ErrUndoOwed) {
+	if errors.Is(err, delivery.ErrUndoOwed) {
 		return &refusal{http.StatusServiceUnavailable, "the request is not yet fully undone; send it again"}
 	}
 	return &refusal{http.StatusServiceUnavailable, "the request could not be recorded; send it again"}

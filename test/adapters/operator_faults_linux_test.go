@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // This file has the trials in which a broker answers, but does not do all of its work.
@@ -116,7 +117,7 @@ func deliveriesAreUsedUp(s *trial) {
 	n.publishAs("o-17", "bad")
 	s.start()
 	s.await("the cluster lists the message", func() bool {
-		return slices.ContainsFunc(s.ledger.LooseEnds(), func(e ledger.LooseEnd) bool { return e.Key == "o-17" })
+		return slices.ContainsFunc(s.ledger.LooseEnds(), func(e record.LooseEnd) bool { return e.Key == "o-17" })
 	})
 	if tries := s.count(s.tries, "bad"); tries != 2 {
 		s.t.Errorf("it is listed after %d tries", tries)

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -46,7 +46,7 @@ type outcome struct {
 	// repeats counts the calls whose key the receiver already had.
 	repeats int
 	// stage is that of all messages. It is StageNew if the cluster has no record.
-	stage ledger.Stage
+	stage record.Stage
 }
 
 func answers(all ...string) cell { return cell{answers: all} }
@@ -69,8 +69,8 @@ func (c cell) withAdvice() cell {
 }
 
 var (
-	shippedOnce  = outcome{charges: 1, shipments: 1, stage: ledger.StageDone}
-	shippedTwice = outcome{charges: 2, shipments: 2, stage: ledger.StageDone}
+	shippedOnce  = outcome{charges: 1, shipments: 1, stage: record.StageDone}
+	shippedTwice = outcome{charges: 2, shipments: 2, stage: record.StageDone}
 
 	kettle = parcel{id: "o-17", content: "kettle"}
 	teapot = parcel{id: "o-17", content: "teapot"}
@@ -126,7 +126,7 @@ var situations = []situation{
 	{
 		name:      "The sender gives no id.",
 		play:      func(s *scene) { s.deliver(parcel{content: "kettle"}) },
-		outcome:   outcome{stage: ledger.StageNew},
+		outcome:   outcome{stage: record.StageNew},
 		http:      answers("400"),
 		grpc:      answers("InvalidArgument"),
 		kafka:     answers("commit").but(shippedOnce, "The offset is the id."),
@@ -169,7 +169,7 @@ var situations = []situation{
 			s.deliver(kettle)
 			s.deliver(kettle)
 		},
-		outcome:   outcome{charges: 1, stage: ledger.StageFinal},
+		outcome:   outcome{charges: 1, stage: record.StageFinal},
 		http:      answers("404", "404 replayed"),
 		grpc:      answers("NotFound", "NotFound replayed"),
 		kafka:     answers("commit", "commit"),
@@ -184,7 +184,7 @@ var situations = []situation{
 			s.before("ship", failWith(errCarrierDown), failWith(errCarrierDown))
 			s.deliver(kettle)
 		},
-		outcome:   outcome{charges: 1, stage: ledger.StageGivenUp},
+		outcome:   outcome{charges: 1, stage: record.StageGivenUp},
 		http:      answers("502", "201").but(shippedOnce, "The caller decides when to stop."),
 		grpc:      answers("Internal", "OK").but(shippedOnce, "The caller decides when to stop."),
 		kafka:     answers("commit"),
@@ -218,7 +218,7 @@ var situations = []situation{
 			s.changeMaster()
 			await()
 		},
-		outcome:   outcome{charges: 1, shipments: 1, repeats: 1, stage: ledger.StageDone},
+		outcome:   outcome{charges: 1, shipments: 1, repeats: 1, stage: record.StageDone},
 		http:      answers("503", "201"),
 		grpc:      answers("Unavailable", "OK"),
 		kafka:     answers("commit"),
@@ -229,7 +229,7 @@ var situations = []situation{
 	{
 		name:      "You cancel the message while shipping hangs.",
 		play:      cancelWhileShipping,
-		outcome:   outcome{charges: 1, stage: ledger.StageCancelled},
+		outcome:   outcome{charges: 1, stage: record.StageCancelled},
 		http:      answers("422"),
 		grpc:      answers("FailedPrecondition"),
 		kafka:     answers("commit"),

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/test/manual"
 )
 
@@ -72,7 +72,7 @@ func (c cell) String() string {
 
 func (o outcome) String() string {
 	switch o {
-	case outcome{stage: ledger.StageNew}:
+	case outcome{stage: record.StageNew}:
 		return "nothing"
 	case shippedOnce:
 		return "done once"

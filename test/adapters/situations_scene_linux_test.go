@@ -12,6 +12,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/lab"
@@ -328,7 +329,7 @@ func (s *scene) outcome() outcome {
 
 // isSetAside reports whether a message waits for an operator.
 func (s *scene) isSetAside() bool {
-	return slices.ContainsFunc(s.cluster.Records(), func(r ledger.Record) bool { return r.IsSetAside() })
+	return slices.ContainsFunc(s.cluster.Records(), func(r record.Record) bool { return r.IsSetAside() })
 }
 
 // hasAdvice reports whether the adapter has reported a skipped message to the master, for its status.

@@ -17,6 +17,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
@@ -67,7 +68,7 @@ func importMessages(b *testing.B, c *lab.Cluster, first, end int) {
 		now := time.Now().UnixMilli()
 		m := mirror.Message{ID: fmt.Sprint("o-", n), Workflow: "orders", Step: "ship", State: mirror.Done, Updated: now}
 		if n%2 == 0 {
-			m.ID = mirror.RunPrefix + "orders/" + m.ID
+			m.ID = codec.RunPrefix + "orders/" + m.ID
 			m.Payload = fmt.Appendf(nil, `{"flow":1,"state":"done","created":%d}`+"\n", now)
 		} else if n%1000 == 1 {
 			m.State, m.Error = mirror.Failed, "card declined"

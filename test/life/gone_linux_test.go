@@ -12,7 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 // smallCache is the number of entries with the option evicts. The service needs minutes to write that many.
@@ -115,7 +115,7 @@ func (j *journal) endedRuns() (keys []string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for name := range j.progress.ended {
-		keys = append(keys, mirror.RunPrefix+name)
+		keys = append(keys, codec.RunPrefix+name)
 	}
 	return keys
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	_ "github.com/interlok-ha/interlok-ha/witness/postgres"
 )
 
@@ -233,7 +233,7 @@ func (w *worker) send(ctx context.Context, id string) {
 func (w *worker) finishInherited(ctx context.Context) {
 	page, _ := w.api.InFlight(ctx, "", admin.CacheQuery{OlderMs: 2 * writeTimeout.Milliseconds()})
 	for _, e := range page.Entries {
-		if e.Todo == admin.TodoWait && strings.HasPrefix(e.Key, mirror.RunPrefix) {
+		if e.Todo == admin.TodoWait && strings.HasPrefix(e.Key, codec.RunPrefix) {
 			continue // it resumes by itself
 		}
 		if e.Todo == admin.TodoRepeat {

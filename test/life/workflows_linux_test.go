@@ -15,7 +15,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/flow"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 // workflowsVariable makes the service run workflows. Its value is "go", or the folder with the program in Python.
@@ -197,7 +197,7 @@ func newProgress() progress {
 func (j *journal) recordWorkflow(at time.Duration, words []string) {
 	p := &j.progress
 	started := func(name string) {
-		if j.kept[mirror.RunPrefix+name] = at; !p.ended[name] {
+		if j.kept[codec.RunPrefix+name] = at; !p.ended[name] {
 			p.open[name] = at
 		}
 	}
@@ -238,7 +238,7 @@ func (j *journal) unfinished(has map[string]bool, by time.Duration) string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for name, started := range j.progress.open {
-		if started < by && has[mirror.RunPrefix+name] {
+		if started < by && has[codec.RunPrefix+name] {
 			return fmt.Sprintf("the run %s was started at %s, and has not ended", name, stamp(started))
 		}
 	}

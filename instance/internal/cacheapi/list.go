@@ -9,7 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 // List returns the entries of a cache that match the query. They are sorted by key, or in the internal order
@@ -33,7 +33,7 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 				visit(&o)
 			}
 		}
-	} else if q.State == mirror.InFlight.String() {
+	} else if q.State == codec.InFlight.String() {
 		ordered = true
 		walk = func(after string, visit func(*cache.Entry) bool) {
 			a.listings.walk(name, n, after, q.Prefix, visit)
@@ -89,11 +89,11 @@ func lastChangesFilter(n *cache.Named, ms int64) func(*cache.Entry) bool {
 		return func(*cache.Entry) bool { return true }
 	}
 
-	var newest mirror.Message
+	var newest codec.Envelope
 	var record uint64
 	n.Walk("", func(e *cache.Entry) bool {
 		if e.N >= record {
-			if m, err := mirror.Unmarshal(e.Value); err == nil {
+			if m, err := codec.Decode(e.Value); err == nil {
 				newest = m
 				record = e.N
 			}
@@ -102,7 +102,7 @@ func lastChangesFilter(n *cache.Named, ms int64) func(*cache.Entry) bool {
 	})
 
 	return func(e *cache.Entry) bool {
-		m, err := mirror.Unmarshal(e.Value)
+		m, err := codec.Decode(e.Value)
 		return err == nil && m.Instance == newest.Instance && newest.Updated-m.Updated <= ms
 	}
 }
@@ -144,7 +144,7 @@ func (l *entryPage) add(e *cache.Entry, q *admin.CacheQuery) {
 	}
 
 	if d := cacheentry.Describe(e); cacheentry.Fits(*q, &d) {
-		l.entries = append(l.entries, pageEntry{e.Key, cmp.Or(string(mirror.ID(e.Value)), e.Key), d})
+		l.entries = append(l.entries, pageEntry{e.Key, cmp.Or(string(codec.ID(e.Value)), e.Key), d})
 	}
 
 	// Sort and drop entries in batches, and not after each one.

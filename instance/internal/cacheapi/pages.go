@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 // listingLifetime is how long the sorted keys of a listing are reused for its further pages.
@@ -32,7 +32,7 @@ type listing struct {
 func (l *listings) walk(name string, n *cache.Named, after, prefix string, visit func(*cache.Entry) bool) {
 	list := l.take(name, after)
 	if list == nil {
-		list = &listing{keys: slices.DeleteFunc(n.InFlightKeys(), mirror.IsPart), sortedAt: time.Now()}
+		list = &listing{keys: slices.DeleteFunc(n.InFlightKeys(), codec.IsNoteKey), sortedAt: time.Now()}
 		slices.Sort(list.keys)
 	}
 

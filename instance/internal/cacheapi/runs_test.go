@@ -6,6 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -14,7 +15,7 @@ func TestPutDoesNotSetARunBack(t *testing.T) {
 	promote(t, a)
 	const key = "flow/w/1"
 	run := func(state mirror.State) []byte {
-		b, _ := mirror.Message{ID: key, State: state, Payload: []byte(mirror.FlowMark)}.MarshalBinary()
+		b, _ := mirror.Message{ID: key, State: state, Payload: []byte(codec.FlowMark)}.MarshalBinary()
 		return b
 	}
 	for _, state := range []mirror.State{mirror.Done, mirror.InFlight} {

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // If a request fails after it has had a side effect, it stays in flight for a day, so that its caller can repeat it.
@@ -18,7 +18,7 @@ func withoutEarlierFailures(ids []string, messages *cache.Named, previousEpoch u
 	failed := map[string]bool{}
 	messages.WalkInFlightExcept("", func(value []byte) bool {
 		if hadFailed(value, previousEpoch) {
-			failed[string(mirror.ID(value))] = true
+			failed[string(codec.ID(value))] = true
 		}
 		return true
 	}, nil)
@@ -28,25 +28,25 @@ func withoutEarlierFailures(ids []string, messages *cache.Named, previousEpoch u
 
 // hadFailed reports whether a value of the cache is a delivery whose caller had received an error before the takeover.
 func hadFailed(value []byte, previousEpoch uint64) bool {
-	if mirror.FlowPayload(value) != nil {
+	if codec.FlowPayload(value) != nil {
 		return false
 	}
 
-	m, _ := mirror.Unmarshal(value) // any other value is no delivery
-	if !m.Delivered() {
+	m, _ := codec.Decode(value) // any other value is no delivery
+	if !m.IsDelivery() {
 		return false
 	}
 
 	// A delivery still counts as interrupted if its attempt has not ended, or if the new master continues it. That
 	// holds for the messages of a broker, and for those of Resume.
 	r := m.Record()
-	if r.Open || r.Origin() == ledger.FromBroker || r.Resumed {
+	if r.Open || r.Origin() == record.FromBroker || r.Resumed {
 		return false
 	}
 
 	// An attempt that a planned stop has interrupted is stored as failed too. If it belongs to the previous term, this
 	// very takeover has interrupted it. So it counts as an earlier failure only if it is older.
-	return !wasInterrupted(r.Error) || m.Epoch < previousEpoch
+	return !r.Interrupted || m.Epoch < previousEpoch
 }
 
 // previousEpoch returns the epoch of the term before the present one, or 0 if there was none.

@@ -3,14 +3,15 @@ package history
 import (
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 func TestRunsAndPlainMessagesAreInheritedDespiteAnError(t *testing.T) {
-	request := ledger.Journal{Sender: ledger.Sender{Source: ledger.Repeats, Fingerprint: "f"}}
-	run := delivered(t, mirror.RunPrefix+"1", "status 502", request)
-	run.Payload = []byte(mirror.FlowMark)
+	request := record.Journal{Sender: record.Sender{Source: record.Repeats, Fingerprint: "f"}}
+	run := delivered(t, codec.RunPrefix+"1", "status 502", request)
+	run.Payload = []byte(codec.FlowMark)
 
 	for _, m := range []mirror.Message{run, {ID: "plain", State: mirror.InFlight, Error: "status 502"}} {
 		value, err := m.MarshalBinary()

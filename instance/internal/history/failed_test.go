@@ -5,17 +5,18 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 // delivered returns a delivery in flight with this journal, whose last attempt began in the epoch 2.
-func delivered(t *testing.T, id, failure string, j ledger.Journal) mirror.Message {
-	const journalTag = 5
-	value, _ := mirror.Message{ID: id, State: mirror.InFlight, Error: failure, Epoch: 2, Instance: "b"}.MarshalBinary()
-	journal := j.Append(nil)
+func delivered(t *testing.T, id, failure string, j record.Journal) mirror.Message {
+	envelope := codec.Envelope{ID: id, State: codec.InFlight, Error: failure, Epoch: 2, Instance: "b"}
+	envelope.SetJournal(&record.Record{Journal: j})
+	value, _ := envelope.MarshalBinary()
 
-	m, err := mirror.Unmarshal(append(append(value, journalTag, byte(len(journal))), journal...))
+	m, err := mirror.Unmarshal(value)
 	if err != nil || !m.Delivered() {
 		t.Fatalf("the message %s is no delivery: %v", id, err)
 	}
@@ -23,15 +24,15 @@ func delivered(t *testing.T, id, failure string, j ledger.Journal) mirror.Messag
 }
 
 func TestHistoryLeavesOutRequestsThatHadFailedEarlier(t *testing.T) {
-	request := ledger.Journal{Sender: ledger.Sender{Source: ledger.Repeats, Fingerprint: "f"}}
+	request := record.Journal{Sender: record.Sender{Source: record.Repeats, Fingerprint: "f"}}
 	running := request
 	running.Open = true
 
 	h, c := inherit(t, 0,
 		delivered(t, "failed", "status 502", request),
 		delivered(t, "owing", "an undo is owed: no; deliver it again", request),
-		delivered(t, "record", "no", ledger.Journal{Sender: ledger.Sender{Source: ledger.Ordered}}),
-		delivered(t, "resumed", "no", ledger.Journal{Sender: ledger.Sender{Resumed: true}}),
+		delivered(t, "record", "no", record.Journal{Sender: record.Sender{Source: record.Ordered}}),
+		delivered(t, "resumed", "no", record.Journal{Sender: record.Sender{Resumed: true}}),
 		delivered(t, "running", "status 502", running),
 		delivered(t, "stopped", "the service is being handed over; deliver it again", request))
 	h.RecordLeftovers(c)

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/runs"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
-	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 // This file chooses which of the messages that the previous master left in flight are listed by id in a term's record.
@@ -55,12 +55,12 @@ func findCutOff(messages *cache.Named) (ids []string) {
 // cutOffIn decodes a value of the cache. ok is true if the value is a message whose last attempt has not ended: a run
 // of a workflow with an open attempt, or another message with an open step.
 func cutOffIn(value []byte) (_ cutOffMessage, ok bool) {
-	payload := mirror.FlowPayload(value)
+	payload := codec.FlowPayload(value)
 	if payload != nil && !runs.IsOpen(payload) {
 		return cutOffMessage{}, false
 	}
 
-	m, _ := mirror.Unmarshal(value) // any other value has no open step
+	m, _ := codec.Decode(value) // any other value has no open step
 	c := cutOffMessage{id: m.ID, epoch: m.Epoch, inStep: min(1, len(m.Open()))}
 	return c, c.inStep > 0 || payload != nil
 }

@@ -5,11 +5,9 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
-// This file reads the facts that are stored only inside sentences: in the file history, and in a message's record.
+// This file reads the facts that are stored only inside sentences of the file history.
 
 // These are the fixed parts of the stored sentences about a gap in the heartbeats, and about a stop that took too long.
 const (
@@ -30,9 +28,3 @@ func (g storedGap) parts() diagnose.Gap {
 
 // stopTimeoutEvent returns the stored sentence about a stop without its remedy.
 func stopTimeoutEvent(stored string) string { return strings.TrimSuffix(stored, stopTimeoutRemedy) }
-
-// wasInterrupted reports whether the stored error of an attempt says that a planned stop has interrupted it.
-func wasInterrupted(storedError string) bool {
-	isUnrecorded := strings.HasSuffix(storedError, delivery.ErrUnrecorded.Error())
-	return isUnrecorded && !strings.Contains(storedError, ledger.ErrUndoOwed.Error())
-}

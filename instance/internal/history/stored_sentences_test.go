@@ -4,11 +4,11 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 func TestInterruptedRequestCountsOnlyForTheNextTakeover(t *testing.T) {
-	request := ledger.Journal{Sender: ledger.Sender{Source: ledger.Repeats, Fingerprint: "f"}}
+	request := record.Journal{Sender: record.Sender{Source: record.Repeats, Fingerprint: "f"}}
 	stopped := delivered(t, "stopped", "the service is being handed over; deliver it again", request)
 
 	for previous, want := range map[uint64]int{stopped.Epoch: 1, stopped.Epoch + 1: 0} {

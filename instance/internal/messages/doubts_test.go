@@ -15,6 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/findings"
 )
@@ -68,7 +69,7 @@ func wantOrder(t *testing.T, text string, parts ...string) {
 	}
 }
 
-func keyOf(id, effect string) string { return ledger.Key("orders", id, "", effect, "") }
+func keyOf(id, effect string) string { return record.Key("orders", id, "", effect, "") }
 
 func TestLateAnswerIsReportedAfterAMinuteUntilTheOrderSucceeds(t *testing.T) {
 	m := newMaster(t)
@@ -251,7 +252,7 @@ func TestHalfDoneOrderIsKeptWhenItsOffsetIsReused(t *testing.T) {
 	program.Post(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Completed})
 
 	const id = "t/0/1 (replaced 1)"
-	key := ledger.Key("orders", "t/0/1", "1", "charge", "")
+	key := record.Key("orders", "t/0/1", "1", "charge", "")
 	wantPart(t, answer.Warning, key)
 	m.takeOver(2)
 	wantOrder(t, m.advice(), "in-doubt: ", id, "half done")

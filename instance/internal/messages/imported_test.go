@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -29,8 +30,8 @@ func TestImportedMessagesCountTowardsTheLimitOfGivenUpOnes(t *testing.T) {
 	}
 
 	stored := m.failOnlyAttempt("one more")
-	if r := stored.Record(); r.Stage() != ledger.StageActive {
-		t.Errorf("the message beyond the limit has the stage %v, want %v", r.Stage(), ledger.StageActive)
+	if r := stored.Record(); r.Stage() != record.StageActive {
+		t.Errorf("the message beyond the limit has the stage %v, want %v", r.Stage(), record.StageActive)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -99,7 +99,7 @@ func TestBatchThatIsCutOffGetsAdviceWhateverItsError(t *testing.T) {
 func TestAdviceAboutLongBatchCountsFromItsLastRow(t *testing.T) {
 	now := time.Now()
 	for sinceRow, want := range map[time.Duration]int{time.Second: 0, 2 * stuck.StallTime: 1} {
-		r := ledger.Record{Key: "day.csv", State: ledger.StateInFlight}
+		r := record.New(record.Delivery, "day.csv", "", record.StageActive)
 		r.Advanced = now.Add(-sinceRow).UnixMilli()
 
 		report := stuck.Report{}
@@ -151,7 +151,7 @@ func TestCompletedInnerDeliveryIsProgressButNoChange(t *testing.T) {
 		}
 
 		f, _ := m.get("day.csv")
-		known, _ := m.classify(&f.entry, &f.Message)
+		known, _ := m.classify(&f.entry, &f.Envelope)
 		known.Age = 2 * time.Hour
 		for quiet, want := range map[time.Duration]int{time.Minute: 0, time.Hour: 1} {
 			if got := stuck.Classify(&known, time.Now().Add(quiet)).Troubles; len(got) != want {

@@ -13,8 +13,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
-	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -58,17 +58,17 @@ func TestOnlyLeftoversNeedNoOperator(t *testing.T) {
 }
 
 func TestEndOfADeposedMaster(t *testing.T) {
-	left := mirror.Message{ID: "m", Workflow: "orders", State: mirror.InFlight, Epoch: 3, Attempts: 2}
-	for name, change := range map[string]func(left, end *mirror.Message){
-		"":                   func(_, _ *mirror.Message) {},
-		"no end":             func(_, end *mirror.Message) { end.State = mirror.InFlight },
-		"a failure":          func(_, end *mirror.Message) { end.State = mirror.Failed },
-		"an earlier attempt": func(left, _ *mirror.Message) { left.Attempts++ },
-		"another term":       func(left, _ *mirror.Message) { left.Epoch++ },
-		"no adapter":         func(left, _ *mirror.Message) { left.Repeats = false },
+	left := codec.Envelope{ID: "m", Workflow: "orders", State: codec.InFlight, Epoch: 3, Attempts: 2}
+	for name, change := range map[string]func(left, end *codec.Envelope){
+		"":                   func(_, _ *codec.Envelope) {},
+		"no end":             func(_, end *codec.Envelope) { end.State = codec.InFlight },
+		"a failure":          func(_, end *codec.Envelope) { end.State = codec.Failed },
+		"an earlier attempt": func(left, _ *codec.Envelope) { left.Attempts++ },
+		"another term":       func(left, _ *codec.Envelope) { left.Epoch++ },
+		"no adapter":         func(left, _ *codec.Envelope) { left.Repeats = false },
 	} {
 		left, end := left, left
-		left.Repeats, end.State = true, mirror.Done
+		left.Repeats, end.State = true, codec.Done
 		change(&left, &end)
 		value, _ := end.MarshalBinary()
 		if got := endedElsewhere(&left, []cache.Entry{{Value: value}}); got != (name == "") {

@@ -12,24 +12,26 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 // store writes a message of the hooks or a run. n chooses its id, workflow and kind.
 func (m *master) store(n int, state string, updated time.Time) {
-	msg := mirror.Message{ID: fmt.Sprint("o-", n), Workflow: fmt.Sprint("w", n%3), Updated: updated.UnixMilli()}
-	if msg.State, _ = mirror.ParseState(state); state == admin.MessageCancelled {
-		msg.State, msg.Error = mirror.Failed, mirror.ErrCancelled.Error()
+	msg := codec.Envelope{ID: fmt.Sprint("o-", n), Workflow: fmt.Sprint("w", n%3), Updated: updated.UnixMilli()}
+	parsed, _ := mirror.ParseState(state)
+	if msg.State = codec.State(parsed); state == admin.MessageCancelled {
+		msg.State, msg.Error = codec.Failed, mirror.ErrCancelled.Error()
 	}
 	if n%7 == 0 {
 		msg.Repeated = []string{"ship"}
-	} else if n%2 == 0 && msg.State != mirror.InFlight {
-		msg.ID = mirror.RunPrefix + msg.Workflow + "/" + msg.ID
+	} else if n%2 == 0 && msg.State != codec.InFlight {
+		msg.ID = codec.RunPrefix + msg.Workflow + "/" + msg.ID
 		msg.Payload = fmt.Appendf(nil, `{"flow":1,"state":%q,"created":1}`, state)
 	}
 	value, err := msg.MarshalBinary()
 	m.must(err)
-	_, err = m.entries.Write(m.t.Context(), msg.ID, value, msg.State == mirror.InFlight)
+	_, err = m.entries.Write(m.t.Context(), msg.ID, value, msg.State == codec.InFlight)
 	m.must(err)
 }
 
@@ -150,7 +152,7 @@ func TestListSaysWhetherAnyRunNeedsItsOrderKey(t *testing.T) {
 		{`{"flow":3,"state":"failed","created":1,"orderKey":"x"}`, true},
 		{`{"flow":1,"state":"done","created":1,"orderKey":"x"}`, false},
 	} {
-		run := mirror.Message{ID: mirror.RunPrefix + "w0/old", State: mirror.Failed, Updated: 1}
+		run := codec.Envelope{ID: codec.RunPrefix + "w0/old", State: codec.Failed, Updated: 1}
 		run.Payload = []byte(c.header)
 		value, err := run.MarshalBinary()
 		m.must(err)

@@ -16,7 +16,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/runs"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -35,7 +37,7 @@ type master struct {
 
 func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 	m, yes := &master{t: t}, func() bool { return true }
-	t.Cleanup(func() { m.must(ledger.CheckTransitions()) })
+	t.Cleanup(func() { m.must(record.CheckTransitions()) })
 
 	cfg := cache.Config{Cluster: "test", Bind: netip.MustParseAddrPort("127.0.0.1:0"), SocketTimeout: time.Minute}
 	for _, option := range options {
@@ -57,7 +59,7 @@ func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 	m.profiler, err = profiler.New(profiler.Config{Plugins: []profiler.Plugin{hooks}, Payload: true})
 	m.must(err)
 	engine, err := runs.New(runs.Config{
-		Cache: c, Get: hooks.Get, Instance: "a", Master: yes, Other: func() string { return "" },
+		Cache: c, Instance: "a", Master: yes, Other: func() string { return "" },
 	})
 	m.must(err)
 	records := hooks.Deliveries().(ledger.Keeper).Ledger()
@@ -82,7 +84,7 @@ func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 	onSlave.Mirror, err = mirror.New(mirror.Config{Cache: slave, Instance: "b"})
 	m.must(err)
 	onSlave.Ledger = onSlave.Mirror.Deliveries().(ledger.Keeper).Ledger()
-	onSlave.Runs, err = runs.New(runs.Config{Cache: slave, Get: onSlave.Mirror.Get, Instance: "b"})
+	onSlave.Runs, err = runs.New(runs.Config{Cache: slave, Instance: "b"})
 	m.must(err)
 	m.slave, err = New(onSlave)
 	m.must(err)
@@ -314,10 +316,10 @@ func TestEachMessageCanBeNamed(t *testing.T) {
 func TestListHasTheNewestMatches(t *testing.T) {
 	m, now := newMaster(t), time.Now()
 	for i := range 500 {
-		msg := mirror.Message{ID: fmt.Sprint("M-", i), Workflow: fmt.Sprint("w", i%2), State: mirror.Done}
+		msg := codec.Envelope{ID: fmt.Sprint("M-", i), Workflow: fmt.Sprint("w", i%2), State: codec.Done}
 		msg.Updated = now.Add(-time.Duration(i+1) * time.Hour).UnixMilli()
 		if i%100 == 7 {
-			msg.State, msg.Error = mirror.Failed, "Card declined"
+			msg.State, msg.Error = codec.Failed, "Card declined"
 		}
 		b, err := msg.MarshalBinary()
 		m.must(err)

@@ -11,7 +11,9 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -48,7 +50,7 @@ func TestRequestWithoutAStatusIsOfferedNoUndo(t *testing.T) {
 	m := newMaster(t)
 	m.deliverRequest("push", func(ctx context.Context) error {
 		m.must(m.effect(ctx, "post", nil))
-		return errors.New(ledger.SilentError)
+		return errors.New(codec.Word(record.NoStatus, ""))
 	})
 
 	for _, m.clockOffset = range []time.Duration{2 * stuck.StallTime, stuck.LeftoverTime + time.Hour, 0} {
@@ -69,7 +71,7 @@ func TestFailedRequestWithoutAStatusIsHalfDone(t *testing.T) {
 	m.deliverRequest("order", func(ctx context.Context) error {
 		m.must(m.effect(ctx, "charge", nil))
 		_ = m.effect(ctx, "ship", io.EOF)
-		return errors.New(ledger.SilentError)
+		return errors.New(codec.Word(record.NoStatus, ""))
 	})
 
 	m.clockOffset = 2 * stuck.StallTime

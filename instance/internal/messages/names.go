@@ -26,7 +26,7 @@ func (a *API) findByName(of admin.MessageRef, source admin.MessageSource) (store
 	var all []storedMessage
 	for _, name := range slices.Compact(names) {
 		for _, id := range a.entries.IDsNamed(name) {
-			if f, ok := a.get(id); ok && f.Delivered() && isInWorkflow(&f, of) {
+			if f, ok := a.get(id); ok && f.IsDelivery() && isInWorkflow(&f, of) {
 				all = append(all, f)
 			}
 		}
@@ -53,9 +53,9 @@ func severalError(of admin.MessageRef, all []storedMessage) error {
 
 	lines := []string{fmt.Sprintf("%d messages have the key or name %.200q:", len(all), of.ID)}
 	for _, f := range all[:min(len(all), maxNamed)] {
-		age := (time.Duration(ageOf(&f.Message)) * time.Millisecond).Round(time.Second)
+		age := (time.Duration(ageOf(&f.Envelope)) * time.Millisecond).Round(time.Second)
 		lines = append(lines, fmt.Sprintf("  %s  %s in the workflow %.64q, changed %v ago",
-			shell.Quote(f.ID), stateOf(&f.Message), f.Workflow, age))
+			shell.Quote(f.ID), stateOf(&f.Envelope), f.Workflow, age))
 	}
 	if older := len(all) - maxNamed; older > 0 {
 		lines = append(lines, fmt.Sprintf("  and %d older ones", older))
@@ -69,7 +69,7 @@ func (a *API) findByEffect(ctx context.Context, of admin.MessageRef) (f storedMe
 	search := a.newDeepSearch(of.ID)
 	if search.run != "" {
 		f, found = a.get(search.run)
-		return f, found && f.Flow() && isInWorkflow(&f, of)
+		return f, found && !f.IsMessage() && isInWorkflow(&f, of)
 	}
 	if !search.isEffectKey {
 		return f, false
@@ -77,7 +77,7 @@ func (a *API) findByEffect(ctx context.Context, of admin.MessageRef) (f storedMe
 
 	id := ""
 	a.entries.Walk("", func(e *cache.Entry) bool {
-		if m, ok := decode(e); ok && m.Delivered() && search.isKeyOfEffect(new(m.Record())) {
+		if m, ok := decode(e); ok && m.IsDelivery() && search.isKeyOfEffect(new(m.Record())) {
 			id = strings.Clone(m.ID)
 		}
 		return id == "" && ctx.Err() == nil

@@ -10,6 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 func TestShowFindsAMessageByWhatPeopleKnow(t *testing.T) {
@@ -32,8 +33,8 @@ func TestShowFindsAMessageByWhatPeopleKnow(t *testing.T) {
 		"kh":        "",
 		"KH5":       "",
 
-		ledger.Key("orders", file, "", "ship", ""):  file,
-		ledger.Key("orders", file, "", "other", ""): "",
+		record.Key("orders", file, "", "ship", ""):  file,
+		record.Key("orders", file, "", "other", ""): "",
 		"w/taken/book#1": "taken",
 	} {
 		for _, a := range m.both() {
@@ -76,7 +77,7 @@ func TestChangeThatNeedsTheIDNamesIt(t *testing.T) {
 	id := delivery.RequestID("ann", "kh5")
 	m.order(id, errors.New("closed"))
 
-	_, byEffect := m.Cancel(t.Context(), admin.MessageRef{ID: ledger.Key("orders", id, "", "ship", "")})
+	_, byEffect := m.Cancel(t.Context(), admin.MessageRef{ID: record.Key("orders", id, "", "ship", "")})
 	_, byName := m.AcknowledgeMessages(t.Context(), []string{"kh5"})
 	for _, err := range []error{byEffect, byName} {
 		if e, ok := errors.AsType[*admin.Error](err); !ok || !strings.Contains(e.Mend, id) {

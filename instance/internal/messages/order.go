@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/runs"
-	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 // hasLostTurn reports whether a retry would put a run behind all others with its order key.
@@ -17,11 +17,11 @@ func hasLostTurn(h *runs.Header) bool {
 func orderAdvice(h *runs.Header, d *admin.MessageDetail) string {
 	switch {
 	case len(h.WaitsFor) > 0:
-		ancestor := strings.TrimPrefix(h.WaitsFor[len(h.WaitsFor)-1], mirror.RunPrefix)
+		ancestor := strings.TrimPrefix(h.WaitsFor[len(h.WaitsFor)-1], codec.RunPrefix)
 		return "It was retried with its ancestor " + ancestor + ", and waits for that run's turn. " +
 			"If that run is not running, retry it again."
 	case len(h.Keeps) > 0:
-		ancestor := strings.TrimPrefix(h.Keeps[0].Run, mirror.RunPrefix)
+		ancestor := strings.TrimPrefix(h.Keeps[0].Run, codec.RunPrefix)
 		return d.Now + " It keeps the turn of its cancelled ancestor " + ancestor +
 			", so later runs with that order key wait for it."
 	case h.OrderKey == "":

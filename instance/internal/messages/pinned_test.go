@@ -97,7 +97,7 @@ func loneMasterWith(t *testing.T, entries []pinnedEntry) *API {
 
 	hooks, err := mirror.New(mirror.Config{Cache: c, Instance: "a"})
 	check(t, err)
-	engine, err := runs.New(runs.Config{Cache: c, Get: hooks.Get, Instance: "a"})
+	engine, err := runs.New(runs.Config{Cache: c, Instance: "a"})
 	check(t, err)
 	records := hooks.Deliveries().(ledger.Keeper).Ledger()
 	a, err := New(Config{

@@ -7,8 +7,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/runs"
-	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 // maxRepeated limits how many repeated steps of a run are named.
@@ -16,8 +16,8 @@ const maxRepeated = 32
 
 // journalWithSetbacks returns the events of a durable workflow's run, if a step of it may have failed or been
 // interrupted. It returns nil for any other run or message.
-func (a *API) journalWithSetbacks(m *mirror.Message) []runs.Event {
-	if !m.Flow() {
+func (a *API) journalWithSetbacks(m *codec.Envelope) []runs.Event {
+	if m.IsMessage() {
 		return nil
 	}
 	if lines := runs.PeekJournal(m, a.entries.Blocks); lines.MayHaveSetback() {
@@ -28,7 +28,7 @@ func (a *API) journalWithSetbacks(m *mirror.Message) []runs.Event {
 
 // repeatedStepsOf returns the names of the steps that may have had their effect twice. The hooks store these names with
 // the message. For a run they are derived from its journal.
-func repeatedStepsOf(m *mirror.Message, journal []runs.Event) []string {
+func repeatedStepsOf(m *codec.Envelope, journal []runs.Event) []string {
 	if journal == nil {
 		return m.Repeated
 	}
@@ -36,8 +36,8 @@ func repeatedStepsOf(m *mirror.Message, journal []runs.Event) []string {
 }
 
 // mayRepeat is a quick test that is true for each message with repeated steps.
-func mayRepeat(_ *cache.Entry, m *mirror.Message) bool {
-	if !m.Flow() {
+func mayRepeat(_ *cache.Entry, m *codec.Envelope) bool {
+	if m.IsMessage() {
 		return len(m.Repeated) > 0
 	}
 
@@ -46,7 +46,7 @@ func mayRepeat(_ *cache.Entry, m *mirror.Message) bool {
 }
 
 // repeatsInJournal returns the names of the steps of a run that have begun again.
-func repeatsInJournal(events []runs.Event, open []mirror.Step) (names []string) {
+func repeatsInJournal(events []runs.Event, open []codec.Step) (names []string) {
 	add := func(slot string) {
 		if name := stepName(slot); len(names) < maxRepeated && !slices.Contains(names, name) {
 			names = append(names, name)

@@ -9,8 +9,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/runs"
-	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 func TestRepeatedSteps(t *testing.T) {
@@ -27,10 +27,10 @@ func TestRepeatedSteps(t *testing.T) {
 		"interrupted attempt completed:(sleep)#1.1.1 completed:ship#1.2.1": "ship",
 	} {
 		var events []runs.Event
-		var open []mirror.Step
+		var open []codec.Step
 		for word := range strings.FieldsSeq(journal) {
 			if kind, slot, _ := strings.Cut(word, ":"); kind == "open" {
-				open = append(open, mirror.Step{Name: slot})
+				open = append(open, codec.Step{Name: slot})
 			} else {
 				events = append(events, runs.Event{Type: kind, Step: slot})
 			}

@@ -7,6 +7,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // A topic that is created anew reuses the offsets of all orders that had failed.
@@ -36,7 +37,7 @@ func TestFewReplacedRecordsTakeTheRoomOfDoneIDs(t *testing.T) {
 	for i := range each {
 		id := fmt.Sprint("t/0/", i)
 		warning := consume(id, "2", ledger.Completed, ledger.Completed)
-		wantPart(t, warning, ledger.Key("orders", id, "1", "charge", ""))
+		wantPart(t, warning, record.Key("orders", id, "1", "charge", ""))
 	}
 
 	done := m.List(t.Context(), admin.MessageQuery{State: admin.MessageDone, Limit: 2 * each}).Messages

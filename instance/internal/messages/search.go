@@ -7,9 +7,9 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/runs"
-	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 // deepSearch looks for a text in the idempotency keys and the earlier errors of messages; see
@@ -22,7 +22,7 @@ type deepSearch struct {
 	// run is the key of the run that would own a step whose idempotency key is the search text. It may be empty.
 	run string
 	// isEffectKey says that text looks like the idempotency key of an effect, which is a UUID of version 8; see
-	// [ledger.Key].
+	// [record.Key].
 	isEffectKey bool
 	blocks      func() cache.Blocks
 }
@@ -44,11 +44,11 @@ func (s *deepSearch) isIn(text string) bool { return strings.Contains(strings.To
 
 // finds reports whether the search text is an idempotency key of the message, or a part of one of its errors. It never
 // searches results. lacksErrors says that the text was not found, but that the message's history was dropped.
-func (s *deepSearch) finds(m *mirror.Message) (isFound, lacksErrors bool) {
+func (s *deepSearch) finds(m *codec.Envelope) (isFound, lacksErrors bool) {
 	switch {
-	case m.Flow(): // The idempotency key of a step contains the key of its run.
+	case !m.IsMessage(): // The idempotency key of a step contains the key of its run.
 		return strings.EqualFold(m.ID, s.run) || runs.PeekJournal(m, s.blocks).HasError(s.isIn), false
-	case !m.Delivered():
+	case !m.IsDelivery():
 		return false, false
 	case strings.HasPrefix(strings.ToLower(m.ID), s.request): // The id of an HTTP request begins with its key.
 		return true, false
@@ -62,31 +62,31 @@ func (s *deepSearch) finds(m *mirror.Message) (isFound, lacksErrors bool) {
 		return false, false
 	}
 
-	story := r.Story()
+	story := codec.StoryOf(&r)
 	isFound = s.findsAttempt(story.Attempts)
 	return isFound, !isFound && story.Dropped
 }
 
 // findsEffect reports whether the search text is the idempotency key of one of the effects, or a part of its permanent
 // error.
-func (s *deepSearch) findsEffect(r *ledger.Record) bool {
-	return s.isKeyOfEffect(r) || slices.ContainsFunc(r.Effects, func(e ledger.Effect) bool {
-		return e.State == ledger.EffectPermanent && s.isIn(string(e.Result))
+func (s *deepSearch) findsEffect(r *record.Record) bool {
+	return s.isKeyOfEffect(r) || slices.ContainsFunc(r.Effects, func(e record.Effect) bool {
+		return e.State == record.EffectPermanent && s.isIn(string(e.Result))
 	})
 }
 
 // isKeyOfEffect reports whether the search text is the idempotency key of one of the effects.
-func (s *deepSearch) isKeyOfEffect(r *ledger.Record) bool {
-	return s.isEffectKey && slices.ContainsFunc(r.Effects, func(e ledger.Effect) bool {
-		return ledger.Key(r.Workflow, r.ID(), r.Stamp, e.Name, e.ID) == s.text
+func (s *deepSearch) isKeyOfEffect(r *record.Record) bool {
+	return s.isEffectKey && slices.ContainsFunc(r.Effects, func(e record.Effect) bool {
+		return r.KeyOf(e) == s.text
 	})
 }
 
 // findsAttempt reports whether the search text is in the error of an attempt, or in the name or error of a step that
 // has failed.
-func (s *deepSearch) findsAttempt(attempts []ledger.Attempt) bool {
-	hasFailed := func(act ledger.Act) bool { return act.Error != "" && (s.isIn(act.Error) || s.isIn(act.Name)) }
-	return slices.ContainsFunc(attempts, func(a ledger.Attempt) bool {
+func (s *deepSearch) findsAttempt(attempts []record.Attempt) bool {
+	hasFailed := func(act record.Act) bool { return act.Error != "" && (s.isIn(act.Error) || s.isIn(act.Name)) }
+	return slices.ContainsFunc(attempts, func(a record.Attempt) bool {
 		return s.isIn(a.Error) || slices.ContainsFunc(a.Acts, hasFailed)
 	})
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -28,7 +28,7 @@ func TestOnlyADeepSearchFindsKeysAndErrorsOfEffects(t *testing.T) {
 	task, large := <-m.work(), []byte(`"`+strings.Repeat("secret", 1000)+`"`)
 	m.step(task, "book#1", flowapi.Report{Op: flowapi.OpFail, Error: `no "seat"`, Permanent: true})
 	m.step(task, "pay#1", flowapi.Report{Op: flowapi.OpComplete, Result: large})
-	key := ledger.Key("orders", "refunded", "", "refund", "")
+	key := record.Key("orders", "refunded", "", "refund", "")
 	for text, want := range map[string]string{
 		"q3/T+w==":           "q3%2FT+w==@1f",
 		long:                 delivery.EscapeKey(long) + "@1f",
@@ -81,7 +81,7 @@ func BenchmarkKeySearch(b *testing.B) {
 			took = append(took, time.Since(began))
 		}
 	})
-	q := admin.MessageQuery{Search: ledger.Key("orders", "o-77", "", "ship", ""), Deep: true, Limit: 100}
+	q := admin.MessageQuery{Search: record.Key("orders", "o-77", "", "ship", ""), Deep: true, Limit: 100}
 	for b.Loop() {
 		if p := m.List(b.Context(), q); p.Matches != 1 {
 			b.Errorf("%d orders were found", p.Matches)

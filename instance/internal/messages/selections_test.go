@@ -10,7 +10,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
 func TestAcknowledgeChangesNoSelection(t *testing.T) {
@@ -47,7 +46,7 @@ func TestSearchCountsTheMessagesWhoseErrorsWereDropped(t *testing.T) {
 	e, _ := m.entries.Message("dropped")
 	stored, _ := decode(&e)
 	start := len(e.Value) - len(stored.Record().EncodedStory) - 1
-	stripped := append(e.Value[:start:start], byte(len(ledger.DroppedStory())))
+	stripped := append(e.Value[:start:start], 0)
 	if _, err := m.entries.Write(t.Context(), "dropped", stripped, e.InFlight); err != nil {
 		t.Fatal(err)
 	}

@@ -5,8 +5,9 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // readSources copies into s what the consumers of brokers report about their topics. A new process cannot distinguish a
@@ -44,8 +45,8 @@ func (s *Sweeper) readSources(a *API, now time.Time) {
 // hasConsumed reports whether the cache has a delivery of the workflow that is not an HTTP request.
 func (a *API) hasConsumed(workflow string) (found bool) {
 	a.entries.Walk("", func(e *cache.Entry) bool {
-		if m, err := mirror.Unmarshal(e.Value); err == nil && m.Workflow == workflow {
-			found = m.Delivered() && new(m.Record()).Origin() != ledger.FromRequest
+		if m, err := codec.Decode(e.Value); err == nil && m.Workflow == workflow {
+			found = m.IsDelivery() && new(m.Record()).Origin() != record.FromRequest
 		}
 		return !found
 	})

@@ -1,7 +1,6 @@
 package messages
 
 import (
-	"bytes"
 	"strings"
 	"testing"
 	"time"
@@ -108,7 +107,7 @@ func TestLastDeliveryThatAStopRefusesIsAProblemOfTheNextMaster(t *testing.T) {
 		program.Post(call)
 		m.cfg.Ledger.End()
 		m.cfg.Ledger.Open()
-		m.cfg.Ledger.FindLooseEnds(m.looseKeys)
+		m.cfg.Ledger.Search()
 		if f := m.LooseEnds(); len(f.Problems) != want {
 			t.Errorf("the message is %s; got %v, want %d problems", id, f, want)
 		}
@@ -128,7 +127,7 @@ func TestExhaustedMessageIsAProblemUntilItIsAcknowledged(t *testing.T) {
 		for _, want := range []int{1, 0} {
 			m.cfg.Ledger.End()
 			m.cfg.Ledger.Open()
-			m.cfg.Ledger.FindLooseEnds(m.looseKeys)
+			m.cfg.Ledger.Search()
 			if f := m.LooseEnds(); len(f.Problems) != want {
 				t.Errorf("with an effect: %v; got %v, want %d problems", hasEffect, f, want)
 			}
@@ -140,11 +139,13 @@ func TestExhaustedMessageIsAProblemUntilItIsAcknowledged(t *testing.T) {
 // backdate makes the first attempt of a message older.
 func (m *master) backdate(key string, by time.Duration) {
 	f, _ := m.get(key)
-	j := f.Record().Journal
-	stored := j.Append(nil)
-	j.Since -= by.Milliseconds()
-	value := bytes.Replace(f.entry.Value, stored, j.Append(nil), 1)
-	_, err := m.entries.Write(m.t.Context(), key, value, f.entry.InFlight)
+	r := f.Record()
+	r.Since -= by.Milliseconds()
+	f.SetJournal(&r)
+	value, err := f.MarshalBinary()
+	m.must(err)
+
+	_, err = m.entries.Write(m.t.Context(), key, value, f.entry.InFlight)
 	m.must(err)
 }
 
@@ -220,7 +221,7 @@ func TestRetriedFileMayWaitWhileItsFolderIsConsumed(t *testing.T) {
 	} {
 		program.Post(ledger.Call{Op: ledger.OpSource, Mode: ledger.Reading, Workflow: c.workflow, Brokers: c.source})
 		f, _ := m.get("day.csv")
-		if got := m.troubles(&f.entry, &f.Message); (len(got) > 0) != c.wantTrouble {
+		if got := m.troubles(&f.entry, &f.Envelope); (len(got) > 0) != c.wantTrouble {
 			t.Errorf("while %s reads %s, troubles = %v, want any: %v", c.workflow, c.source, got, c.wantTrouble)
 		}
 		if !c.wantTrouble {

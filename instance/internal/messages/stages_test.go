@@ -9,10 +9,11 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // fillStages creates a message in each stage but the first, and returns their keys.
-func (m *master) fillStages() map[ledger.Stage]string {
+func (m *master) fillStages() map[record.Stage]string {
 	program := m.cfg.Ledger.NewSession()
 	deliver := func(begin ledger.Call, end ledger.Mode) string {
 		begin.Op = ledger.OpBegin
@@ -28,15 +29,15 @@ func (m *master) fillStages() map[ledger.Stage]string {
 	m.deliver("a.csv", (&splitFile{second: errDeclined}).handle)
 	deliver(ledger.Call{Message: "t/0/1", Stamp: "1"}, ledger.Failed)
 
-	return map[ledger.Stage]string{
-		ledger.StageActive:    deliver(ledger.Call{Message: "active"}, ledger.Failed),
-		ledger.StageFailed:    "dropped",
-		ledger.StageGivenUp:   deliver(ledger.Call{Message: "poison", Attempts: 1}, ledger.Failed),
-		ledger.StageKept:      "a.csv",
-		ledger.StageFinal:     deliver(ledger.Call{Message: "declined"}, ledger.Permanent),
-		ledger.StageCancelled: "cancelled",
-		ledger.StageReplaced:  "t/0/1 (replaced 1)",
-		ledger.StageDone:      deliver(ledger.Call{Message: "t/0/1", Stamp: "2"}, ledger.Completed),
+	return map[record.Stage]string{
+		record.StageActive:    deliver(ledger.Call{Message: "active"}, ledger.Failed),
+		record.StageFailed:    "dropped",
+		record.StageGivenUp:   deliver(ledger.Call{Message: "poison", Attempts: 1}, ledger.Failed),
+		record.StageKept:      "a.csv",
+		record.StageFinal:     deliver(ledger.Call{Message: "declined"}, ledger.Permanent),
+		record.StageCancelled: "cancelled",
+		record.StageReplaced:  "t/0/1 (replaced 1)",
+		record.StageDone:      deliver(ledger.Call{Message: "t/0/1", Stamp: "2"}, ledger.Completed),
 	}
 }
 
@@ -48,7 +49,7 @@ func TestPictureOfTheStagesHasTheStatesThatListsPrint(t *testing.T) {
 	for stage, key := range m.fillStages() {
 		f, _ := m.get(key)
 		state := m.show(key, true).State
-		if got := stageOf(&f.Message); got != stage || state != listedAs[stage] {
+		if got := f.Stage(); got != stage || state != listedAs[stage] {
 			t.Errorf("%s is %v and listed as %s, want %v and %s", key, got, state, stage, listedAs[stage])
 		}
 

@@ -2,12 +2,11 @@ package messages
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/runs"
 )
 
@@ -17,19 +16,19 @@ const eventMissing = "missing"
 // droppedLabel explains why the list of a delivery's attempts is incomplete.
 const droppedLabel = "details were dropped to save memory; raise failover.cache.max.bytes to keep them"
 
-// actTypes maps the outcome of a step or effect ([ledger.Act]) to the type of the event that shows it. The empty
+// actTypes maps the outcome of a step or effect ([record.Act]) to the type of the event that shows it. The empty
 // outcome means that none was recorded.
-var actTypes = map[ledger.Mode]string{
+var actTypes = map[record.Outcome]string{
 	"":               runs.EventInDoubt,
-	ledger.Completed: runs.EventCompleted,
-	ledger.Failed:    runs.EventError,
-	ledger.Permanent: "failed-for-good",
-	ledger.Skipped:   "skipped",
+	record.Completed: runs.EventCompleted,
+	record.Failed:    runs.EventError,
+	record.Permanent: "failed-for-good",
+	record.Skipped:   "skipped",
 }
 
 // storyOf returns the attempts of a message with their effects and steps, and how it has ended.
 func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
-	story := m.Story()
+	story := codec.StoryOf(&m.Record)
 	if story.Dropped {
 		all = append(all, admin.MessageEvent{Type: eventMissing, Label: droppedLabel})
 	}
@@ -49,7 +48,7 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 		switch {
 		case isLast && m.Runs:
 			continue
-		case isLast && m.Stage() == ledger.StageDone:
+		case isLast && m.Stage() == record.StageDone:
 			if m.OverruledCancel != 0 {
 				all = append(all, admin.MessageEvent{Type: admin.MessageCancelled, Time: timeOf(m.OverruledCancel)})
 			}
@@ -63,15 +62,15 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 		all = append(all, end)
 	}
 
-	if m.Stage() == ledger.StageCancelled {
+	if m.Stage() == record.StageCancelled {
 		dropRedeliveryAdvice(all)
 	}
 
 	// An operator's retry resets m.Since to 0.
 	switch {
-	case m.Stage() == ledger.StageCancelled:
+	case m.Stage() == record.StageCancelled:
 		all = append(all, admin.MessageEvent{Type: admin.MessageCancelled, Time: changed})
-	case m.Delivered && m.InFlight && m.Since == 0:
+	case m.Kind == record.Delivery && m.InFlight && m.Since == 0:
 		all = append(all, admin.MessageEvent{Type: runs.EventRetried, Time: changed})
 	}
 	return all
@@ -80,13 +79,13 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 // dropRedeliveryAdvice removes the request for another delivery from the errors of a message that does not run again.
 func dropRedeliveryAdvice(all []admin.MessageEvent) {
 	for i := range all {
-		all[i].Error = strings.ReplaceAll(all[i].Error, "; "+delivery.ErrUnrecorded.Error(), "")
+		all[i].Error = codec.WithoutRedeliveryAdvice(all[i].Error)
 	}
 }
 
 // appendAttempt appends the start of a delivery's attempt, and its steps and effects. goesOn says whether the attempt
 // is in progress.
-func appendAttempt(all []admin.MessageEvent, a *ledger.Attempt, goesOn bool) []admin.MessageEvent {
+func appendAttempt(all []admin.MessageEvent, a *record.Attempt, goesOn bool) []admin.MessageEvent {
 	begin := admin.MessageEvent{Type: runs.EventAttempt, Attempt: a.Number, Instance: a.Instance, Time: timeOf(a.Began)}
 	all = append(all, begin)
 	if a.Omitted > 0 { // there may be more, because a message that is done keeps only some of its effects

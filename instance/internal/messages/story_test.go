@@ -14,7 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/runs"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -168,8 +168,10 @@ func TestRunHasDoubtsAndRepeatsInEveryList(t *testing.T) {
 }
 
 func TestShowSaysThatTheStoryWasDropped(t *testing.T) {
-	record := ledger.Record{State: ledger.StateDone, Attempts: 3, EncodedStory: ledger.DroppedStory()}
-	events := storyOf(&stuck.Message{Record: record}, &admin.Message{})
+	r := record.New(record.Delivery, "", "", record.StageDone)
+	r.Attempts = 3
+	r.EncodedStory = []byte{}
+	events := storyOf(&stuck.Message{Record: r}, &admin.Message{})
 	if events[0].Type != eventMissing || events[0].Label != droppedLabel {
 		t.Errorf("the first event = %+v, want the label %q", events[0], droppedLabel)
 	}

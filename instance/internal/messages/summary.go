@@ -9,8 +9,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/runs"
-	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 // A list contains the number of all matches, and the messages that were changed last. Both would require reading the
@@ -46,8 +46,8 @@ type traits struct {
 	mayBeSelected [len(delivery.Filters)]bool
 }
 
-func traitsOf(e *cache.Entry, m *mirror.Message) traits {
-	t := traits{workflow: m.Workflow, state: stateOf(m), run: m.Flow(), inFlight: e.InFlight}
+func traitsOf(e *cache.Entry, m *codec.Envelope) traits {
+	t := traits{workflow: m.Workflow, state: stateOf(m), run: !m.IsMessage(), inFlight: e.InFlight}
 	for i := range selectors {
 		t.mayBeSelected[i] = selectors[i].maySelect(e, m)
 	}
@@ -64,7 +64,7 @@ func (a *API) summarise(ctx context.Context) (cache.Blocks, []summary) {
 	blocks := a.entries.Blocks()
 	all := make([]summary, len(blocks.Versions))
 	copy(all, s.blocks)
-	var m mirror.Message // The selectors make it escape, so all entries share it.
+	var m codec.Envelope // The selectors make it escape, so all entries share it.
 	for i, version := range blocks.Versions {
 		if (version == 0 || version != all[i].version) && ctx.Err() == nil {
 			all[i] = summary{version: version}
@@ -82,7 +82,7 @@ func (a *API) summarise(ctx context.Context) (cache.Blocks, []summary) {
 }
 
 // add counts the message m of the entry e.
-func (s *summary) add(e *cache.Entry, m *mirror.Message) {
+func (s *summary) add(e *cache.Entry, m *codec.Envelope) {
 	s.hasOrderKeys = s.hasOrderKeys || runs.NeedsOrder(m)
 
 	t := traitsOf(e, m)

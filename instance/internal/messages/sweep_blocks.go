@@ -8,6 +8,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/agenda"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // After an outage most messages in flight rest: nobody writes them, and their verdicts change only at a few ages. So
@@ -134,11 +135,11 @@ func (a *API) readBlock(keys []string, reports consumers) *block {
 	b := &block{keys: keys, readAt: a.now(), holdsFor: stuck.Forever, stalls: stuck.Report{}}
 	for _, key := range keys {
 		f, ok := a.get(key)
-		if !ok || f.Flow() {
+		if !ok || !f.IsMessage() {
 			continue
 		}
 
-		m, v := a.classifyWith(reports, &f.entry, &f.Message)
+		m, v := a.classifyWith(reports, &f.entry, &f.Envelope)
 		now := a.now()
 		b.addVerdict(&m, v, now)
 		if m.Runs || !m.InFlight {
@@ -146,12 +147,12 @@ func (a *API) readBlock(keys []string, reports consumers) *block {
 		}
 
 		switch {
-		case m.Diverged && endedElsewhere(&f.Message, a.entries.OrphansOf(f.entry.Key)):
+		case m.Diverged && endedElsewhere(&f.Envelope, a.entries.OrphansOf(f.entry.Key)):
 			b.completed = append(b.completed, f.ID)
 		case v.Leftover && m.OwedUndo() == "" && !m.KeepsCheckpoint():
-			takesMemory := len(f.Payload) > 0 || m.Delivered
+			takesMemory := len(f.Payload) > 0 || m.Kind == record.Delivery
 			overdue := m.Age - m.Redelivery - now.Sub(b.readAt)
-			l := leftover{f.ID, overdue, takesMemory, m.Has(ledger.EffectCompleted)}
+			l := leftover{f.ID, overdue, takesMemory, m.HasProgress()}
 			b.leftovers = append(b.leftovers, l)
 			b.worst.include(l)
 		}

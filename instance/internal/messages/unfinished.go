@@ -9,13 +9,13 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // classify returns what this instance knows about the message m of the entry e, and what is wrong with it. For the run
 // of a workflow both results are empty, because its state says whether it needs an operator.
-func (a *API) classify(e *cache.Entry, m *mirror.Message) (stuck.Message, stuck.Verdict) {
+func (a *API) classify(e *cache.Entry, m *codec.Envelope) (stuck.Message, stuck.Verdict) {
 	return a.classifyWith(a.cfg.Ledger, e, m)
 }
 
@@ -27,8 +27,8 @@ type consumers interface {
 
 // classifyWith is like classify with the given reports. The Sweeper keeps verdicts, so each fact that this function
 // reads outside the entry has to be covered by premises or by mayRest.
-func (a *API) classifyWith(reports consumers, e *cache.Entry, m *mirror.Message) (stuck.Message, stuck.Verdict) {
-	if m.Flow() {
+func (a *API) classifyWith(reports consumers, e *cache.Entry, m *codec.Envelope) (stuck.Message, stuck.Verdict) {
+	if !m.IsMessage() {
 		return stuck.Message{}, stuck.Verdict{}
 	}
 
@@ -51,8 +51,8 @@ func (a *API) classifyWith(reports consumers, e *cache.Entry, m *mirror.Message)
 		reports = a.cfg.MasterConsumers()
 	}
 
-	if e.InFlight && known.Delivered && !known.Runs {
-		if known.Origin() == ledger.FromBroker {
+	if e.InFlight && m.IsDelivery() && !known.Runs {
+		if known.Origin() == record.FromBroker {
 			known.Redelivery = reports.Redelivery(m.Workflow)
 		}
 
@@ -60,7 +60,7 @@ func (a *API) classifyWith(reports consumers, e *cache.Entry, m *mirror.Message)
 		known.Queued = isReopened && reports.ConsumesFolder(m.Workflow)
 	}
 
-	if e.InFlight && !known.Runs && !known.Delivered {
+	if e.InFlight && !known.Runs && !m.IsDelivery() {
 		known.InDoubt = a.isInDoubt(e)
 	}
 	verdict := stuck.Classify(&known, a.now())
@@ -113,31 +113,23 @@ func (a *API) FindLooseEnds(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	if a.cfg.Cache.AwaitSlaves(ctx) == nil { // until then, the last writes of the previous master may be hidden
-		a.cfg.Ledger.FindLooseEnds(a.looseKeys)
-		a.cfg.Ledger.FindDoubts(a.doubtKeys)
+		a.cfg.Ledger.Search()
 	}
-}
-
-// looseKeys yields the keys of the messages that may have ended half done. It decodes no other entry.
-func (a *API) looseKeys(yield func(key string) bool) {
-	a.entries.Walk("", func(e *cache.Entry) bool {
-		return !ledger.MayBeLoose(e.Value) || yield(string(mirror.ID(e.Value)))
-	})
 }
 
 // mayBeUnfinished is a quick test that is true for each message for which [stuck.Classify] may find something wrong.
 // Its result does not change with time.
-func mayBeUnfinished(e *cache.Entry, m *mirror.Message) bool {
-	if !m.Delivered() {
-		return e.InFlight && !m.Flow()
+func mayBeUnfinished(e *cache.Entry, m *codec.Envelope) bool {
+	if !m.IsDelivery() {
+		return e.InFlight && m.IsMessage()
 	}
-	mayKeepFailing := m.State == mirror.Failed && m.Attempts >= stuck.StallTries
+	mayKeepFailing := m.State == codec.Failed && m.Attempts >= stuck.StallTries
 	mayStall := e.InFlight || mayKeepFailing
-	return mayStall || ledger.IsDropError(m.Error) || ledger.MayBeLoose(e.Value)
+	return mayStall || codec.IsDropped(e.Value) || m.HasLooseEnd()
 }
 
 // troubles returns what is wrong with a message, the most severe first.
-func (a *API) troubles(e *cache.Entry, m *mirror.Message) []stuck.Trouble {
+func (a *API) troubles(e *cache.Entry, m *codec.Envelope) []stuck.Trouble {
 	if !mayBeUnfinished(e, m) {
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -218,7 +218,7 @@ func (c *Counter) inProgress(m *message) bool {
 		return true
 	}
 	return m.workflow.Stored() &&
-		(c.cfg.Delivering(m.id) || c.cfg.Delivering(ledger.SecondKey(m.workflow.Name(), m.id)))
+		(c.cfg.Delivering(m.id) || c.cfg.Delivering(codec.SecondKey(m.workflow.Name(), m.id)))
 }
 
 // countOpen sets the numbers of the workflows and steps in progress, and their times so far.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -189,7 +190,7 @@ func TestMessagesWhoseEndsWereLostAreForgotten(t *testing.T) {
 func TestOpenDeliveriesOutlastTheLossOfOtherEvents(t *testing.T) {
 	r := newRig(t)
 	orders := r.Workflow("orders", profiler.Stored())
-	r.delivering = []string{"o-1", ledger.SecondKey("orders", "o-2")}
+	r.delivering = []string{"o-1", codec.SecondKey("orders", "o-2")}
 	ctx, _ := orders.Begin(ledger.Apart, "o-1")
 	orders.Begin(ledger.Apart, "o-2")
 	orders.Begin(ledger.Apart, "over")

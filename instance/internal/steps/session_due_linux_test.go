@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -16,7 +17,7 @@ type slowLister struct {
 	began, mayEnd chan struct{}
 }
 
-func (s *slowLister) InFlight(workflow string) iter.Seq[ledger.Record] {
+func (s *slowLister) InFlight(workflow string) iter.Seq[record.Record] {
 	close(s.began)
 	<-s.mayEnd
 	return s.Store.InFlight(workflow)

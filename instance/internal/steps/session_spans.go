@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -55,7 +56,7 @@ func (s *session) updateSpan(c *ledger.Call) {
 	switch {
 	case c.Op == ledger.OpBegin:
 		s.beginSpans(c, d)
-	case d == nil, c.Op == ledger.OpEffect && ledger.IsMark(c.Effect, c.EffectID):
+	case d == nil, c.Op == ledger.OpEffect && codec.IsUndoEntry(c.Effect, c.EffectID):
 		// The delivery has no span, or the effect is only the ledger's internal record of an undo.
 	case c.Op == ledger.OpEffect:
 		d.begin(name, s.repeatedStep(&s.lastProducer, stepName{kind: admin.StepProducer, name: c.Effect}))

@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -178,7 +179,7 @@ func (r *rig) takeEnds() []string {
 }
 
 // record returns the record of a message once the ledger has written it.
-func (r *rig) record(id string) ledger.Record {
+func (r *rig) record(id string) record.Record {
 	time.Sleep(time.Second)
 	r.store.Lock()
 	defer r.store.Unlock()
@@ -193,7 +194,7 @@ func (r *rig) wantRecord(id, want string) {
 	}
 }
 
-func describe(record ledger.Record) string {
+func describe(record record.Record) string {
 	text := fmt.Sprintf("%v %d:", record.Stage(), record.Attempts)
 	if record.Report != nil {
 		for _, s := range record.Report.Steps {

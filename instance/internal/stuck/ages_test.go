@@ -6,27 +6,29 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 func oneOf[T any](dice *rand.Rand, values ...T) T { return values[dice.IntN(len(values))] }
 
 // randomMessage returns a message that has changed at the time now.
 func randomMessage(dice *rand.Rand, now time.Time) Message {
-	stage := oneOf(dice, ledger.StageActive, ledger.StageActive, ledger.StageFailed, ledger.StageGivenUp)
-	m := Message{Record: ledger.NewRecord("o-17", "orders", stage), InFlight: stage.IsInFlight()}
+	stage := oneOf(dice, record.StageActive, record.StageActive, record.StageFailed, record.StageGivenUp)
+	m := Message{Record: record.New(record.Delivery, "o-17", "orders", stage), InFlight: stage.IsInFlight()}
 	for _, flag := range []*bool{&m.Runs, &m.Queued, &m.OnSlave, &m.Diverged, &m.Open, &m.Resumed, &m.Loose.Exhausted} {
 		*flag = dice.IntN(4) == 0
 	}
 
-	m.Delivered = dice.IntN(8) > 0
+	if dice.IntN(8) == 0 {
+		m.Kind = record.Reported
+	}
 	m.Attempts = dice.Uint32N(6)
-	m.Source = oneOf(dice, "", ledger.Repeats, ledger.Ordered)
-	m.Error = oneOf(dice, "refused", "it was left in flight, and its source did not deliver it again")
+	m.Source = oneOf(dice, "", record.Repeats, record.Ordered)
+	m.Reason = oneOf(dice, record.OwnError, record.Dropped)
 	m.Owed = oneOf(dice, "", "", "refund")
 	m.Effects = oneOf(dice, nil,
-		[]ledger.Effect{{Name: "charge", State: ledger.EffectCompleted}},
-		[]ledger.Effect{{Name: "charge", State: ledger.EffectBegun}})
+		[]record.Effect{{Name: "charge", State: record.EffectCompleted}},
+		[]record.Effect{{Name: "charge", State: record.EffectBegun}})
 
 	m.Redelivery = oneOf(dice, 0, 30*time.Second, time.Hour)
 	m.Since = oneOf(dice, 0, now.UnixMilli()-dice.Int64N(60_000), now.UnixMilli()-dice.Int64N(3_000_000))

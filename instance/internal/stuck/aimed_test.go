@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/test/findings"
 )
 
@@ -18,21 +18,21 @@ func TestTheStatusOfASecondClusterNamesItInEachCommand(t *testing.T) {
 	}
 
 	var doubts Doubts
-	doubts.Add(ledger.Doubt{Key: "o-17"})
-	doubts.Add(ledger.Doubt{Key: "o-18"})
-	doubts.Add(ledger.Doubt{Key: "o-19", Overruled: true})
+	doubts.Add(record.Doubt{Key: "o-17"})
+	doubts.Add(record.Doubt{Key: "o-18"})
+	doubts.Add(record.Doubt{Key: "o-19", Overruled: true})
 
 	findings.CheckAimed(t, slices.Concat(all, doubts.Advice(second), sourceExamples(second)))
 }
 
 func TestAMessageOfASecondClusterNamesItInEachCommand(t *testing.T) {
-	record := messageAt("orders/3/4711", ledger.StageGivenUp)
-	record.Source = ledger.Ordered
+	ordered := messageAt("orders/3/4711", record.StageGivenUp)
+	ordered.Source = record.Ordered
 
-	refused := messageAt("o-17", ledger.StageFailed)
+	refused := messageAt("o-17", record.StageFailed)
 	refused.Loose.Refused = true
 
-	for _, m := range []*Message{record, refused, messageAt("o-17", ledger.StageCancelled)} {
+	for _, m := range []*Message{ordered, refused, messageAt("o-17", record.StageCancelled)} {
 		v := Classify(m, exampleTime)
 		findings.CheckAimed(t, m.findings(v, "", findings.SecondCluster))
 	}

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // The file is in its fifth attempt, which began an hour ago.
@@ -16,12 +16,11 @@ func TestFileThatAdvancesNeitherHangsNorFails(t *testing.T) {
 		16 * time.Minute: hangs,
 		2 * time.Hour:    fails,
 	} {
-		m := Message{InFlight: true, Runs: true}
-		m.State = ledger.StateInFlight
-		m.Delivered = true
+		m := messageAt("day.csv", record.StageActive)
+		m.Runs = true
 		m.Resumed = true
 		m.Attempts = 5
-		m.Effects = []ledger.Effect{{Name: ledger.CheckpointName, ID: ledger.CheckpointID("post")}}
+		m.Checkpoints = []*record.Checkpoint{{Name: "post"}}
 		m.Began = now.Add(-time.Hour).UnixMilli()
 		m.Since = now.Add(-lastPart).UnixMilli()
 		m.Age = min(lastPart, time.Hour)

@@ -5,40 +5,39 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 func TestStatusNamesDeliveriesThatDoNotGetOn(t *testing.T) {
 	now := time.Now()
 	long, lately := now.Add(-2*StallTime).UnixMilli(), now.Add(-time.Second).UnixMilli()
-	charged := []ledger.Effect{{Name: "charge", State: ledger.EffectCompleted}}
-	old := ledger.Journal{Tries: ledger.Tries{Since: long}}
-	young := ledger.Journal{Sender: ledger.Sender{Source: ledger.Ordered}, Tries: ledger.Tries{Since: lately}}
-	resumed := ledger.Journal{Sender: ledger.Sender{Resumed: true}, Tries: ledger.Tries{Since: long}}
-	repeated := ledger.Journal{Sender: ledger.Sender{Source: ledger.Repeats}, Tries: ledger.Tries{Since: long}}
-	record := ledger.Journal{Sender: ledger.Sender{Source: ledger.Ordered}, Tries: ledger.Tries{Since: long}}
-	halfDone := ledger.Journal{Effects: charged, Tries: ledger.Tries{Since: long}}
-	request := ledger.Journal{
-		Sender: ledger.Sender{Source: ledger.Repeats, Fingerprint: "f"},
-		Tries:  ledger.Tries{Since: long},
+	charged := []record.Effect{{Name: "charge", State: record.EffectCompleted}}
+	old := record.Journal{Tries: record.Tries{Since: long}}
+	young := record.Journal{Sender: record.Sender{Source: record.Ordered}, Tries: record.Tries{Since: lately}}
+	resumed := record.Journal{Sender: record.Sender{Resumed: true}, Tries: record.Tries{Since: long}}
+	repeated := record.Journal{Sender: record.Sender{Source: record.Repeats}, Tries: record.Tries{Since: long}}
+	ordered := record.Journal{Sender: record.Sender{Source: record.Ordered}, Tries: record.Tries{Since: long}}
+	halfDone := record.Journal{Effects: charged, Tries: record.Tries{Since: long}}
+	request := record.Journal{
+		Sender: record.Sender{Source: record.Repeats, Fingerprint: "f"},
+		Tries:  record.Tries{Since: long},
 	}
-	retried := ledger.Journal{Sender: ledger.Sender{Source: ledger.Ordered}, Effects: charged}
-	mark := ledger.MarkOf("refund", "")
-	refunded := ledger.Journal{Effects: append(charged,
-		ledger.Effect{Name: mark.Name, ID: mark.ID, State: ledger.EffectCompleted, Result: mark.Value},
-		ledger.Effect{Name: "refund", State: ledger.EffectCompleted})}
-	owing := ledger.Journal{Effects: refunded.Effects[:2], Owed: "refund", Tries: ledger.Tries{Since: long}}
+	retried := record.Journal{Sender: record.Sender{Source: record.Ordered}, Effects: charged}
+	refund := []record.Undo{{Name: "refund"}}
+	refunded := record.Journal{Undos: refund}
+	refunded.Effects = append(charged, record.Effect{Name: "refund", State: record.EffectCompleted})
+	owing := record.Journal{Effects: charged, Undos: refund, Owed: "refund", Tries: record.Tries{Since: long}}
 	for name, c := range map[string]struct {
-		ledger.Journal
+		record.Journal
 		attempts uint32
 		age      time.Duration
 		runs     bool
 		want     string
 	}{
-		"a record that fails":     {record, 3, 0, false, "problem is blocked"},
-		"while it is tried again": {record, 4, 0, true, "problem is blocked"},
+		"a record that fails":     {ordered, 3, 0, false, "problem is blocked"},
+		"while it is tried again": {ordered, 4, 0, true, "problem is blocked"},
 		"its first failures":      {young, 3, 0, false, ""},
-		"a slow record":           {record, 1, 2 * StallTime, true, "advice hangs"},
+		"a slow record":           {ordered, 1, 2 * StallTime, true, "advice hangs"},
 		"a slow request":          {old, 1, 2 * StallTime, true, ""},
 		"a resumed order": {
 			resumed, 3, time.Minute, false, "problem fails",
@@ -56,8 +55,8 @@ func TestStatusNamesDeliveriesThatDoNotGetOn(t *testing.T) {
 		"a message of NATS":        {repeated, 4, 0, true, "problem fails"},
 		"an order without effect":  {old, 3, time.Hour, false, ""},
 	} {
-		r := ledger.Record{Key: "o-17", Workflow: "orders", Attempts: c.attempts, Error: "no", Journal: c.Journal}
-		r.Delivered, r.Age = true, c.age
+		r := record.Record{Key: "o-17", Workflow: "orders", Attempts: c.attempts, Error: "no", Journal: c.Journal}
+		r.Age = c.age
 		s := Report{}
 		for _, trouble := range Classify(&Message{Record: r, InFlight: true, Runs: c.runs}, now).Troubles {
 			s.Add(trouble)

@@ -4,20 +4,20 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 func TestOnlyAMessageThatCanStillRunIsToBeCancelled(t *testing.T) {
-	for stage, want := range map[ledger.Stage]bool{
-		ledger.StageActive:    true,
-		ledger.StageFailed:    true,
-		ledger.StageGivenUp:   true,
-		ledger.StageFinal:     false,
-		ledger.StageCancelled: false,
+	for stage, want := range map[record.Stage]bool{
+		record.StageActive:    true,
+		record.StageFailed:    true,
+		record.StageGivenUp:   true,
+		record.StageFinal:     false,
+		record.StageCancelled: false,
 	} {
 		var doubts Doubts
-		doubts.Add(ledger.Doubt{Key: "o-17", Stage: stage})
+		doubts.Add(record.Doubt{Key: "o-17", Stage: stage})
 
 		remedies := string(doubts.Advice(shell.Target{})[0].Remedies)
 		if strings.Contains(remedies, "messages cancel") != want {

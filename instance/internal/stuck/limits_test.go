@@ -5,14 +5,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 func TestExplanationNamesExactlyTenEffectsInDoubt(t *testing.T) {
 	for count, wantMore := range map[int]bool{10: false, 11: true} {
 		var m Message
 		for i := range count {
-			m.Effects = append(m.Effects, ledger.Effect{Name: "ship", ID: fmt.Sprint(i), State: ledger.EffectBegun})
+			m.Effects = append(m.Effects, record.Effect{Name: "ship", ID: fmt.Sprint(i), State: record.EffectBegun})
 		}
 
 		text := m.doubtAdvice(Verdict{})
@@ -27,7 +27,7 @@ func TestExplanationNamesExactlyTenEffectsInDoubt(t *testing.T) {
 func TestAdviceLinksExactlyTenOverruledCancels(t *testing.T) {
 	var all Doubts
 	for i := range 11 {
-		all.Add(ledger.Doubt{Key: fmt.Sprintf("o-%02d", i), Overruled: true})
+		all.Add(record.Doubt{Key: fmt.Sprintf("o-%02d", i), Overruled: true})
 	}
 
 	if len(all.overruled) != 10 || all.overruled[0] != "o-01" {

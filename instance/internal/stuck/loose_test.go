@@ -5,40 +5,41 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/test/findings"
 )
 
 func TestWhatIsSaidOfALooseEnd(t *testing.T) {
-	mark, key := ledger.MarkOf("refund", ""), ledger.Key("orders", "o-17", "", "ship", "2")
-	effects := []ledger.Effect{
-		{Name: "ship", ID: "2", State: ledger.EffectFailed, Unknown: true},
-		{Name: mark.Name, ID: mark.ID, State: ledger.EffectCompleted, Result: mark.Value},
-		{Name: "refund", State: ledger.EffectCompleted},
+	key := record.Key("orders", "o-17", "", "ship", "2")
+	effects := []record.Effect{
+		{Name: "ship", ID: "2", State: record.EffectFailed, Unknown: true},
+		{Name: "refund", State: record.EffectCompleted},
 	}
 	for _, tt := range []struct {
-		notes               ledger.Notes
-		effects             []ledger.Effect
+		notes               record.Notes
+		effects             []record.Effect
 		status, show, never string
 	}{
-		{ledger.Notes{Loose: ledger.Loose{Effect: "ship"}}, effects, key, key, "is undone"},
-		{ledger.Notes{Loose: ledger.Loose{Effect: "ship"}}, effects, key, key, "profiler.Undo"},
-		{ledger.Notes{Loose: ledger.Loose{Effect: "ship"}}, effects[:1], key, "profiler.Undo", "is undone"},
-		{ledger.Notes{Loose: ledger.Loose{Effect: "charge"}}, effects[:1], key, key, "is undone"},
-		{ledger.Notes{}, effects, "", key, "is undone"},
-		{ledger.Notes{}, effects[:1], "", "", key},
-		{ledger.Notes{Loose: ledger.Loose{Effect: "charge"}}, nil, `"charge"`, `"charge"`, "key"},
+		{record.Notes{Loose: record.Loose{Effect: "ship"}}, effects, key, key, "is undone"},
+		{record.Notes{Loose: record.Loose{Effect: "ship"}}, effects, key, key, "profiler.Undo"},
+		{record.Notes{Loose: record.Loose{Effect: "ship"}}, effects[:1], key, "profiler.Undo", "is undone"},
+		{record.Notes{Loose: record.Loose{Effect: "charge"}}, effects[:1], key, key, "is undone"},
+		{record.Notes{}, effects, "", key, "is undone"},
+		{record.Notes{}, effects[:1], "", "", key},
+		{record.Notes{Loose: record.Loose{Effect: "charge"}}, nil, `"charge"`, `"charge"`, "key"},
 		{
-			ledger.Notes{Loose: ledger.Loose{Incomplete: true}}, nil,
+			record.Notes{Loose: record.Loose{Incomplete: true}}, nil,
 			"further messages", "inside its handler", "effect",
 		},
-		{ledger.Notes{Loose: ledger.Loose{Refused: true}, Unkept: 44}, nil, "44 further", "planned stop", "key"},
-		{ledger.Notes{Loose: ledger.Loose{Refused: true}}, nil, "planned stop", "planned stop", "further"},
+		{record.Notes{Loose: record.Loose{Refused: true}, Unkept: 44}, nil, "44 further", "planned stop", "key"},
+		{record.Notes{Loose: record.Loose{Refused: true}}, nil, "planned stop", "planned stop", "further"},
 	} {
-		m := &Message{Record: ledger.Record{Key: "o-17", Workflow: "orders"}}
+		m := messageAt("o-17", record.StageDone)
 		m.Notes = tt.notes
 		m.Effects = tt.effects
-		m.State = ledger.StateDone
+		if len(tt.effects) > 1 {
+			m.Undos = []record.Undo{{Name: "refund"}}
+		}
 		report, verdict, status := Report{}, Classify(m, time.Now()), ""
 		for _, trouble := range verdict.Troubles {
 			report.Add(trouble)

@@ -7,18 +7,19 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // source has the facts about a message's source that decide which remedies apply.
 type source struct {
-	origin ledger.Origin
+	origin record.Origin
 	// isKafka and isNATS name the broker. Only a master recognises NATS, so a broker with neither may be NATS too.
 	isKafka, isNATS bool
 	// stamp is empty if the program has chosen the id.
 	stamp string
 	// inner is a message that the handler has delivered, and that has failed. Its id is empty if none is known.
-	inner ledger.Inner
+	inner record.Inner
 	// hasParts says that a part of profiler.Each has begun, so that a retry skips the parts that are done.
 	hasParts bool
 	// hasSentNoRow says that each part that has begun was rejected before it could reach a receiver. hasDoneNothing
@@ -30,8 +31,8 @@ func (m *Message) source() source {
 	hasSentNoRow, hasOtherEffects := m.summarizeRows()
 	return source{
 		origin:   m.Origin(),
-		isKafka:  m.Source == ledger.Ordered,
-		isNATS:   m.Source == ledger.Repeats && m.Redelivery > 0,
+		isKafka:  m.Source == record.Ordered,
+		isNATS:   m.Source == record.Repeats && m.Redelivery > 0,
 		stamp:    m.Stamp,
 		inner:    m.FailedInner,
 		hasParts: m.HasCheckpoint(),
@@ -44,16 +45,15 @@ func (m *Message) source() source {
 // summarizeRows reports whether parts have begun of which none can have reached a receiver, and whether the handler has
 // begun other effects. A row may have reached its receiver in an earlier try, or through an effect inside it.
 func (m *Message) summarizeRows() (hasSentNoRow, hasOtherEffects bool) {
-	checkpoints := m.Checkpoints()
+	checkpoints := m.Checkpoints
 	counts := m.CountParts(checkpoints...)
 	if counts == nil || counts.Done+counts.Open > 0 {
 		return false, false
 	}
 
 	for _, e := range m.Effects {
-		isPart := slices.ContainsFunc(checkpoints, func(p *ledger.Checkpoint) bool { return p.Name == e.Name })
+		isPart := slices.ContainsFunc(checkpoints, func(p *record.Checkpoint) bool { return p.Name == e.Name })
 		switch {
-		case e.IsCheckpoint():
 		case e.Nested, isPart && e.Tries > 1:
 			return false, false
 		case !isPart:
@@ -70,10 +70,10 @@ func (s source) innerName() string {
 	return messageName(s.inner.ID, s.inner.Workflow)
 }
 
-func (s source) mayBeNATS() bool { return s.origin == ledger.FromBroker && !s.isKafka }
+func (s source) mayBeNATS() bool { return s.origin == record.FromBroker && !s.isKafka }
 
 // idOf returns the id of the message with this key.
-func idOf(key, workflow string) string { return (&ledger.Record{Key: key, Workflow: workflow}).ID() }
+func idOf(key, workflow string) string { return codec.IDIn(key, workflow, "") }
 
 // kafkaID matches the default id of a Kafka record, TOPIC/PARTITION/OFFSET.
 var kafkaID = regexp.MustCompile(`^([\w.-]+)/(\d+)/(\d+)$`)

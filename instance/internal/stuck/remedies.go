@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/finding"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -61,7 +61,7 @@ func inspect(d *finding.Draft, t target) {
 }
 
 // askReceiver comes before all other remedies if an effect may have happened.
-func askReceiver(d *finding.Draft, doubt ledger.Doubt) {
+func askReceiver(d *finding.Draft, doubt record.Doubt) {
 	d.If(doubt.Effect != "").
 		Explain("The step %.64q of %.200q may have happened.", doubt.Effect, doubt.Key).
 		Remedy("Before you undo anything, ask the system that %.64q calls whether it has a request with the "+
@@ -75,7 +75,7 @@ func resend(d *finding.Draft, t target) {
 	switch {
 	case t.source.isKafka:
 		rewindKafka(d, t)
-	case t.source.origin == ledger.FromRequest:
+	case t.source.origin == record.FromRequest:
 		d.Remedy("To finish it, have its caller repeat the request with the same idempotency key.")
 	case t.path() != "":
 		d.Remedy("To finish it, let the service poll its folder. " + noUpload)
@@ -105,7 +105,7 @@ func retry(d *finding.Draft, t target) {
 	case t.source.mayBeNATS():
 		d.Remedy("With Watermill, then move it from the poison topic back to its own topic. " +
 			"NATS normally redelivers it by itself.")
-	case t.source.origin == ledger.FromProgram:
+	case t.source.origin == record.FromProgram:
 		d.Remedy("If it has not run a minute later, ask its sender to send it again with the same id.")
 	default:
 		resend(d, t)

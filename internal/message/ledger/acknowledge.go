@@ -1,6 +1,11 @@
 package ledger
 
-import "iter"
+import (
+	"iter"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+)
 
 // Acknowledger is an optional interface of a [Store]. The status advises an operator to check ended messages whose
 // effects may have happened, until the operator acknowledges them. An Acknowledger stores that for a whole workflow,
@@ -37,8 +42,8 @@ func (l *Ledger) Acknowledge(keys iter.Seq[string]) (isMaster bool) {
 		return false
 	}
 
-	defer l.loose.reset() // the next search lists the half-done messages that are new, or could not be cleared
-	l.doubts.reset(true)
+	defer l.index.searchAgain() // The next search lists the messages that could not be cleared.
+	l.index.clear(slices.Concat(looseConcerns, doubtConcerns)...)
 	for key := range keys {
 		_ = l.AcknowledgeOne(key) // after an error the advice stays
 	}
@@ -56,21 +61,15 @@ func (l *Ledger) AcknowledgeOne(key string) error {
 
 	r := l.load(key)
 	err := l.saveAcknowledged(&r)
-	l.doubts.update(&r, r.Age)
-	if err == nil {
-		l.loose.mu.Lock()
-		defer l.loose.mu.Unlock()
-		l.loose.forget(key)
-	}
+	l.index.update(&r, r.Age)
 	return err
 }
 
 // saveAcknowledged stores in a record that an operator has checked its message. After an error the journal of r
 // is unchanged.
-func (l *Ledger) saveAcknowledged(r *Record) error {
+func (l *Ledger) saveAcknowledged(r *record.Record) error {
 	if r.IsStranded() {
 		r.Report.Stranded = false
-		r.AsReport = true
 		r.Tidied = true
 		return l.store.Save(r)
 	}
@@ -84,7 +83,7 @@ func (l *Ledger) saveAcknowledged(r *Record) error {
 	acknowledged := *r
 	acknowledged.Advanced = 0
 	acknowledged.Acknowledged = r.Acknowledged || hasDoubt
-	acknowledged.dropLooseEnd()
+	acknowledged.DropLooseEnd()
 	// If the source had stopped delivering a message that is still in flight, the write counts as a change. That starts
 	// a new period in which the source can deliver the message again.
 	acknowledged.Tidied = !isLoose || !r.Stage().IsInFlight()

@@ -2,10 +2,11 @@ package ledger
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/archive"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // A store that evicts records keeps a summary of each in an archive, for seven days or the time of profiler.Remember. A
@@ -18,7 +19,7 @@ type Archive interface {
 	Promise(workflow string, d time.Duration, ended int) error
 	// Archived returns one record for each workflow that has archived a message with this id and stamp. Its key is the
 	// id. The stamp and the fingerprint are those of the present delivery, and may be empty.
-	Archived(id, stamp, fingerprint string) []Record
+	Archived(id, stamp, fingerprint string) []record.Record
 	// Unarchive removes a workflow's messages with this id from the archive, and waits for nothing.
 	Unarchive(workflow, id string) error
 }
@@ -56,7 +57,7 @@ func (l *Ledger) promiseToRemember(workflow string, d time.Duration, ended int) 
 func (l *Ledger) promiseAtEnd(r *reservation) {
 	// The archive counts the ended messages to forecast its size. A message that waits for a retry has not ended.
 	endedMessages := 0
-	if r.Stage() == StageDone || r.Stage().IsFinal() {
+	if r.Stage() == record.StageDone || r.Stage().IsFinal() {
 		endedMessages = 1
 	}
 
@@ -74,14 +75,15 @@ func (l *Ledger) renewPromise(workflow string) {
 
 // loadFromArchive looks in the archive for a message that seems new, because its record may have been evicted. If the
 // message is there, the archived record replaces r.
-func (l *Ledger) loadFromArchive(r *Record, c *Call) (found bool) {
-	if r.Stage() != StageNew || l.archive == nil {
+func (l *Ledger) loadFromArchive(r *record.Record, c *Call) (found bool) {
+	if r.Stage() != record.StageNew || l.archive == nil {
 		return false
 	}
 
 	for _, old := range l.archive.Archived(c.Message, c.Stamp, c.Fingerprint) {
 		if old.Workflow == c.Workflow {
 			old.Key = r.Key
+			old.ID = c.Message
 			*r = old
 			return true
 		}
@@ -89,16 +91,16 @@ func (l *Ledger) loadFromArchive(r *Record, c *Call) (found bool) {
 	return false
 }
 
-func (l *Ledger) unarchive(r *Record) error {
+func (l *Ledger) unarchive(r *record.Record) error {
 	if l.archive == nil {
 		return nil
 	}
-	return l.archive.Unarchive(r.Workflow, r.ID())
+	return l.archive.Unarchive(r.Workflow, r.ID)
 }
 
-// Archived returns the messages that exist only in the archive. key is an id, or what [SecondKey] returns. An empty
+// Archived returns the messages that exist only in the archive. key is an id, or what [codec.SecondKey] returns. An empty
 // workflow stands for all workflows.
-func (l *Ledger) Archived(workflow, key string) []Record {
+func (l *Ledger) Archived(workflow, key string) []record.Record {
 	if l == nil || l.archive == nil {
 		return nil
 	}
@@ -106,16 +108,14 @@ func (l *Ledger) Archived(workflow, key string) []Record {
 	l.store.Lock()
 	defer l.store.Unlock()
 	all := l.onlyArchived(workflow, key)
-	both, isSecond := strings.CutSuffix(key, ")")
-	if len(all) > 0 || !isSecond {
+	if len(all) > 0 {
 		return all
 	}
 
 	// No message has the whole key as its id, so read the key as "ID (WORKFLOW)".
-	for at := range min(len(both), MaxID+1) { // the id and the workflow can both have parentheses
-		name, ok := strings.CutPrefix(both[at:], " (")
-		if wanted := workflow == "" || workflow == name; ok && name != "" && wanted {
-			all = append(all, l.onlyArchived(name, both[:at])...)
+	for name, id := range codec.SplitSecondKey(key, MaxID) {
+		if workflow == "" || workflow == name {
+			all = append(all, l.onlyArchived(name, id)...)
 		}
 	}
 	return all
@@ -123,10 +123,10 @@ func (l *Ledger) Archived(workflow, key string) []Record {
 
 // onlyArchived returns the archived messages with this id that have no record in the store. An empty workflow stands
 // for all workflows.
-func (l *Ledger) onlyArchived(workflow, id string) []Record {
-	return slices.DeleteFunc(l.archive.Archived(id, "", ""), func(r Record) bool {
+func (l *Ledger) onlyArchived(workflow, id string) []record.Record {
+	return slices.DeleteFunc(l.archive.Archived(id, "", ""), func(r record.Record) bool {
 		stored, _ := l.find(r.Workflow, id) // an error means that the message has no record
-		return stored.Stage() != StageNew || (workflow != "" && workflow != r.Workflow)
+		return stored.Stage() != record.StageNew || (workflow != "" && workflow != r.Workflow)
 	})
 }
 
@@ -144,7 +144,7 @@ func (l *Ledger) Restore(workflow, id string) (key string, _ error) {
 	if !found {
 		return r.Key, nil
 	}
-	if r.Stage() == StageDone {
+	if r.Stage() == record.StageDone {
 		return r.Key, ErrDone
 	}
 	return r.Key, l.store.Save(&r)

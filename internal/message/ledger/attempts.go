@@ -1,6 +1,11 @@
 package ledger
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+)
 
 // This file decides when a message of a workflow with profiler.Attempts is given up. It is then set aside; see
 // aside.go.
@@ -14,8 +19,8 @@ const (
 	fatalCrashes = 4
 )
 
-// crashes returns how many attempts in a row were cut off, for a record that has no delivery in progress.
-func (r *Record) crashes() uint32 {
+// crashesOf returns how many attempts in a row were cut off, for a record that has no delivery in progress.
+func crashesOf(r *record.Record) uint32 {
 	if !r.Open {
 		return 0
 	}
@@ -23,24 +28,24 @@ func (r *Record) crashes() uint32 {
 }
 
 // giveUp sets a message aside unless it owes an undo, and reports whether it did.
-func (l *Ledger) giveUp(r *Record) bool {
-	return r.OwedUndo() == "" && l.setAside(r, StageGivenUp, onLastAttempt, MaxGivenUp)
+func (l *Ledger) giveUp(r *record.Record) bool {
+	return r.OwedUndo() == "" && l.setAside(r, record.StageGivenUp, record.OnLastAttempt, MaxGivenUp)
 }
 
 // limitCrashes returns the answer for a message that must not begin because it may kill the process. The state of that
 // answer is empty for any other message.
-func (s *Session) limitCrashes(r Record, c *Call, term uint64) (Answer, error) {
-	crashes := r.crashes()
+func (s *Session) limitCrashes(r record.Record, c *Call, term uint64) (Answer, error) {
+	crashes := crashesOf(&r)
 	if c.Attempts == 0 || crashes < suspectCrashes {
 		return Answer{}, nil
 	}
 
 	if crashes >= fatalCrashes && s.ledger.giveUp(&r) {
-		r.Error = fmt.Sprintf("given up, because the process or its mastership has ended in %d attempts in a row",
-			crashes)
-		r.markAttempt(attemptWrittenOff)
-		s.ledger.loose.remove(&r)
-		return Answer{State: AnswerPermanent, Error: r.Error, SetAside: true, term: term}, s.ledger.store.Save(new(r))
+		r.Failure = codec.FailureOf(fmt.Sprintf(
+			"given up, because the process or its mastership has ended in %d attempts in a row", crashes))
+		r.MarkAttempt(record.AttemptWrittenOff)
+		r.DropLooseEnd()
+		return Answer{State: AnswerPermanent, Error: r.Error, SetAside: true, term: term}, s.ledger.saveIdle(new(r))
 	}
 
 	for _, other := range s.open {
@@ -68,7 +73,7 @@ func (l *Ledger) uncountStart(r *reservation) {
 	if r.Crashes > 0 {
 		r.Crashes--
 	} else {
-		r.markAttempt(attemptWithdrawn)
+		r.MarkAttempt(record.AttemptWithdrawn)
 	}
 	_ = l.save(r) // the program gets the error of the commit
 }

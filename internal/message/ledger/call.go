@@ -6,15 +6,16 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // The limits of one message.
 const (
-	MaxID      = 700      // bytes of its id
-	MaxName    = 200      // bytes of the name of a workflow, an effect or a step, and of an effect's id
-	MaxEffects = 1000     // number of its effects
-	MaxResults = 64 << 10 // bytes of all its results together
-	MaxError   = 2 << 10  // bytes of an error's text that are stored
+	MaxID      = 700               // bytes of its id
+	MaxName    = record.MaxName    // bytes of the name of a workflow, an effect or a step, and of an effect's id
+	MaxEffects = record.MaxEffects // number of its effects
+	MaxResults = 64 << 10          // bytes of all its results together
+	MaxError   = 2 << 10           // bytes of an error's text that are stored
 )
 
 // Op is the operation of a [Call].
@@ -164,7 +165,7 @@ type Answer struct {
 	WhyNotRemembered string `json:"ignored,omitempty"`
 	// Attempt is the number of an attempt that begins with Call.Attempts, or a further one of a reported message.
 	Attempt uint32 `json:"attempt,omitempty"`
-	// SetAside says that the message waits for an operator; see [Record.IsSetAside].
+	// SetAside says that the message waits for an operator; see [record.Record.IsSetAside].
 	SetAside bool `json:"setAside,omitempty"`
 	// Rehearse asks a delivery that begins to let its handler begin again after completed work; see OpResults.
 	Rehearse bool `json:"rehearse,omitempty"`

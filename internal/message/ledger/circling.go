@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // This file counts the messages that have failed for good, and that keep coming back from a poison topic. They are
@@ -48,7 +50,7 @@ func (l *Ledger) noteLap(c *Call) {
 	if l.laps == nil {
 		l.laps = map[lapKey]lap{}
 	}
-	l.laps[key] = lap{topic: Cut(c.Error, MaxName), ended: time.Now(), took: c.Took}
+	l.laps[key] = lap{topic: record.Cut(c.Error, MaxName), ended: time.Now(), took: c.Took}
 }
 
 // Circles returns the workflows that have circling messages, sorted by name.

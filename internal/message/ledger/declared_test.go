@@ -3,15 +3,17 @@ package ledger_test
 import (
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 func TestDeclaredFailureLeavesARecordOnlyAfterWork(t *testing.T) {
 	begin := ledger.Call{Op: ledger.OpBegin, Mode: ledger.Repeats, Workflow: "orders", Message: "o-17"}
 	begin.Fingerprint = "ab"
 
-	declared := ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed, Error: ledger.DeclaredError}
+	declared := ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed, Error: codec.Word(record.DeclaredFailure, "")}
 	badRequest := ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed, Error: "status 400 Bad Request"}
 	effect := ledger.Call{Op: ledger.OpEffect, Effect: "charge"}
 	withdrawn := ledger.Call{Op: ledger.OpEffectEnd, Effect: "charge", Mode: ledger.Withdrawn}

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // A deposed master may have gone on with a message, and an effect that it has begun counts as repeated when it runs
@@ -18,7 +20,7 @@ func (l *Ledger) SetQuorum(isNeeded bool) { l.hasQuorum.Store(isNeeded) }
 // DeposedStore is a [Store] that also has the records of deposed masters.
 type DeposedStore interface {
 	// Deposed returns the last record that each deposed master had under a key. ok is false if one cannot be read.
-	Deposed(key string) (all []Record, ok bool)
+	Deposed(key string) (all []record.Record, ok bool)
 }
 
 // deposedWork is what the deposed masters have begun of one message.
@@ -32,7 +34,7 @@ type deposedWork struct {
 
 // loadDeposedWork returns what deposed masters have begun of a message. It returns nil if none had the message, or if
 // their records do not show that for certain. The caller holds the store's lock.
-func (l *Ledger) loadDeposedWork(r *Record) *deposedWork {
+func (l *Ledger) loadDeposedWork(r *record.Record) *deposedWork {
 	if !r.Diverged || !l.hasQuorum.Load() {
 		return nil
 	}
@@ -48,9 +50,9 @@ func (l *Ledger) loadDeposedWork(r *Record) *deposedWork {
 	work := &deposedWork{effects: map[effectName]bool{}, lastPart: map[string]uint64{}}
 	for i := range all {
 		other := &all[i]
-		isSameMessage := other.Delivered && other.Workflow == r.Workflow && other.Stamp == r.Stamp
+		isSameMessage := other.Kind == record.Delivery && other.Workflow == r.Workflow && other.Stamp == r.Stamp
 		// The record of a message that has ended may have dropped its effects.
-		if !isSameMessage || other.Stage() != StageActive || !work.add(other) {
+		if !isSameMessage || other.Stage() != record.StageActive || !work.add(other) {
 			return nil
 		}
 	}
@@ -58,16 +60,14 @@ func (l *Ledger) loadDeposedWork(r *Record) *deposedWork {
 }
 
 // add adds the effects of a deposed master's record. It returns false if a checkpoint is damaged.
-func (w *deposedWork) add(r *Record) bool {
+func (w *deposedWork) add(r *record.Record) bool {
 	w.names = append(w.names, r.Earlier...)
 	for _, e := range r.Effects {
 		w.effects[effectName{e.Name, e.ID}] = true
-		if !e.IsCheckpoint() {
-			continue
-		}
+	}
 
-		p, err := ParseCheckpoint(e.Result)
-		if err != nil {
+	for _, p := range r.Checkpoints {
+		if p.Unreadable != nil {
 			return false
 		}
 		w.lastPart[p.Name] = max(w.lastPart[p.Name], p.Last)

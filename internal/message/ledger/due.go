@@ -4,13 +4,10 @@ import (
 	"cmp"
 	"iter"
 	"slices"
-	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/agenda"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
-
-// MaxPause is the longest pause before a message is resumed again. The first one is a second, and they double.
-const MaxPause = 64 * time.Second
 
 // maxDueBytes limits the ids in one answer to OpDue.
 const maxDueBytes = 256 << 10
@@ -21,14 +18,12 @@ const NoWorkflow = "(no workflow: a check of mastership)"
 
 // Agenda is a [Store] that finds the messages which wait, without decoding all records in flight.
 type Agenda interface {
-	// Due yields the records of a workflow whose [Record.Turn] has come, in the order of their turns. It is called
+	// Due yields the records of a workflow whose [record.Record.Turn] has come, in the order of their turns. It is called
 	// without the store's lock. Each record is valid only in its iteration, and is only an outline: it has the key,
 	// the workflow, the stage, the numbers, the times and the story, but no other texts and no lists.
-	Due(workflow string) iter.Seq[*Record]
+	Due(workflow string) iter.Seq[*record.Record]
 	// Outlines is like Due for all records of a workflow that are in flight. Those that are set aside come first.
-	Outlines(workflow string) iter.Seq[*Record]
-	// SetAside returns the keys of a workflow's messages that are set aside. It is called without the store's lock.
-	SetAside(workflow string) []string
+	Outlines(workflow string) iter.Seq[*record.Record]
 }
 
 // listDue answers OpDue. It lists the unfinished messages of a workflow whose pause between attempts is over. The
@@ -36,11 +31,11 @@ type Agenda interface {
 func (l *Ledger) listDue(workflow string) (a Answer) {
 	size := 0
 	for r := range l.dueRecords(workflow) {
-		if !r.isDue() || len(r.ID()) > MaxID || !l.isIdle(r.Key) {
+		if !r.IsDue() || len(r.ID) > MaxID || !l.isIdle(r.Key) {
 			continue
 		}
 
-		due := r.due()
+		due := dueOf(r)
 		size += len(due.ID) + len(`{"id":""},`)
 		if due.FirstMs != 0 {
 			size += len(`,"firstMs":1234567890123`)
@@ -55,19 +50,19 @@ func (l *Ledger) listDue(workflow string) (a Answer) {
 
 // dueRecords yields the records of a workflow that are due, in the order of their turns. A store without an [Agenda] is
 // searched for them.
-func (l *Ledger) dueRecords(workflow string) iter.Seq[*Record] {
+func (l *Ledger) dueRecords(workflow string) iter.Seq[*record.Record] {
 	if store, ok := l.store.(Agenda); ok {
 		return store.Due(workflow)
 	}
 
-	var all []*Record
+	var all []*record.Record
 	for r := range l.store.InFlight(workflow) {
-		if r.isDue() {
+		if r.IsDue() {
 			all = append(all, &r)
 		}
 	}
 
-	slices.SortStableFunc(all, func(a, b *Record) int {
+	slices.SortStableFunc(all, func(a, b *record.Record) int {
 		turnOfA, _ := a.Turn()
 		turnOfB, _ := b.Turn()
 		return cmp.Or(cmp.Compare(turnOfA.Rank, turnOfB.Rank), cmp.Compare(b.Age, a.Age))
@@ -82,38 +77,17 @@ func (l *Ledger) isIdle(key string) bool {
 	return !l.Holds(key)
 }
 
-// due describes the message for the answer to OpDue.
-func (r *Record) due() Due {
+// dueOf describes a message for the answer to OpDue.
+func dueOf(r *record.Record) Due {
 	// A message is suspect if its last attempt and the one before it were both interrupted.
-	due := Due{ID: r.ID(), Suspect: r.Open && r.Crashes > 0}
+	due := Due{ID: r.ID, Suspect: r.Open && r.Crashes > 0}
 
 	if r.Since == 0 { // An operator has retried the message.
-		for _, a := range r.Story().Attempts {
+		for _, a := range codec.StoryOf(r).Attempts {
 			due.FirstMs = cmp.Or(due.FirstMs, a.Began)
 		}
 	}
 	return due
-}
-
-// isDue reports whether Resume may try the message now.
-func (r *Record) isDue() bool {
-	turn, isResumable := r.Turn()
-	return isResumable && r.Age >= turn.Wait
-}
-
-// Turn returns when Resume may try the message, or false if Resume leaves it alone.
-func (r *Record) Turn() (_ agenda.Turn, isResumable bool) {
-	turn := agenda.Turn{Wait: r.resumePause() - r.Rested, Rank: r.Crashes}
-	return turn, r.Stage() == StageActive && r.Source == ""
-}
-
-// resumePause returns how long a message waits before it is resumed. It does not wait after its first attempt was
-// interrupted, or after an operator's retry.
-func (r *Record) resumePause() time.Duration {
-	if r.Since == 0 || (r.Open && r.Attempts <= 1) {
-		return 0
-	}
-	return min(time.Second<<min(max(r.Attempts, 1)-1, 10), MaxPause)
 }
 
 // registerResume records that the session's program has called Resume, the function that retries a workflow's
@@ -132,8 +106,8 @@ func (s *Session) registerResume(workflow string) error {
 			if f.session != s {
 				continue
 			}
-			if r := l.load(f.key); r.Workflow == workflow && r.isBareFailure() && l.hasResumer(&r) {
-				r.moveTo(StageActive, onResume)
+			if r := l.load(f.key); r.Workflow == workflow && r.IsBareFailure() && l.hasResumer(&r) {
+				r.MoveTo(record.StageActive, record.OnResume)
 				r.Resumed = true
 				_ = l.store.Save(&r) // without room the message stays failed, and its caller has received the error
 			}

@@ -6,21 +6,20 @@ import (
 	"strings"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // A part of profiler.Each is an effect whose id is its number. When it completes, its entry and those of the effects
-// inside it are folded into a [Checkpoint], in the same write. So a record grows only with the parts that are not done.
+// inside it are folded into a [record.Checkpoint], in the same write. So a record grows only with the parts that are not done.
 
 // OpEach declares that the effects with one name are parts. A program repeats the call to show that it is still reading
 // its input. With the mode Completed, it reports that the input has ended.
 const OpEach Op = "each"
 
-// InnerPrefix returns how the ids of the effects inside a part begin.
-func InnerPrefix(name, number string) string { return name + "#" + number + "/" }
-
 // checkpoint returns the checkpoint with this name, or nil.
-func (r *reservation) checkpoint(name string) *Checkpoint {
+func (r *reservation) checkpoint(name string) *record.Checkpoint {
 	for _, p := range r.checkpoints {
 		if p.Name == name {
 			return p
@@ -34,58 +33,24 @@ func (r *reservation) noteEach(c *Call) (state AnswerState) {
 	if p := r.checkpoint(c.Effect); p != nil {
 		if c.Mode == Completed && p.Last > 0 { // an empty input needs no checkpoint
 			p.Ended = true
-			r.noteChange(p)
 		}
 		return ""
 	}
 
-	hasName := func(e Effect) bool { return e.Name == c.Effect && r.partAround(e.ID) == "" }
+	hasName := func(e record.Effect) bool { return e.Name == c.Effect && r.partAround(e.ID) == "" }
+	isUnreadable := func(p *record.Checkpoint) bool { return p.Unreadable != nil }
 	switch {
-	case slices.ContainsFunc(r.Effects, hasName):
+	case slices.ContainsFunc(r.Effects, hasName), slices.ContainsFunc(r.Checkpoints, isUnreadable):
 		return Differs
 	case len(r.checkpoints) >= MaxEffects:
 		return Full
 	}
-	r.checkpoints = append(r.checkpoints, &Checkpoint{Name: c.Effect})
+	r.checkpoints = append(r.checkpoints, &record.Checkpoint{Name: c.Effect})
 	return ""
 }
 
-// noteChange records that a checkpoint has changed. Parallel parts share a write, so the checkpoint is encoded only
-// when the record is needed.
-func (r *reservation) noteChange(p *Checkpoint) {
-	if !slices.Contains(r.changed, p) {
-		r.changed = append(r.changed, p)
-	}
-}
-
-// current returns the record with up-to-date checkpoints. Whoever stores the record, or decodes the checkpoints,
-// calls it first.
-func (r *reservation) current() *Record {
-	for _, p := range r.changed {
-		r.storeCheckpoint(p)
-	}
-	r.changed = r.changed[:0]
-
-	if r.report != nil {
-		r.report.update(&r.Record)
-	}
-	return &r.Record
-}
-
-// storeCheckpoint writes a checkpoint to its entry among the effects.
-func (r *Record) storeCheckpoint(p *Checkpoint) {
-	entry := Effect{Name: CheckpointName, ID: CheckpointID(p.Name), State: EffectCompleted, Tries: 1, Outer: true}
-	entry.Result = p.encode()
-
-	if i := indexOf(r.Effects, effectName{entry.Name, entry.ID}); i >= 0 {
-		r.Effects[i] = entry
-	} else {
-		r.Effects = append(r.Effects, entry)
-	}
-}
-
 // asPart returns the checkpoint and the number of the effect with this name and id, or nil if that is no part.
-func (r *reservation) asPart(name, id string) (*Checkpoint, uint64) {
+func (r *reservation) asPart(name, id string) (*record.Checkpoint, uint64) {
 	p := r.checkpoint(name)
 	if p == nil {
 		return nil, 0
@@ -98,7 +63,7 @@ func (r *reservation) asPart(name, id string) (*Checkpoint, uint64) {
 	return p, number
 }
 
-// partAround returns the [InnerPrefix] of the part inside which the effect with this id runs, or "".
+// partAround returns the [record.InnerPrefix] of the part inside which the effect with this id runs, or "".
 func (r *reservation) partAround(id string) string {
 	for _, p := range r.checkpoints {
 		rest, hasName := strings.CutPrefix(id, p.Name+"#")
@@ -115,7 +80,7 @@ func (r *reservation) beginPart(c *Call) (state AnswerState) {
 	switch {
 	case p == nil:
 		return r.beginEffect(c)
-	case p.isDone(number):
+	case p.IsDone(number):
 		return AnswerCompleted
 	case number > p.Last && number-p.Last+uint64(len(p.Open)) > MaxEffects:
 		return Full
@@ -127,13 +92,12 @@ func (r *reservation) beginPart(c *Call) (state AnswerState) {
 
 	r.reopenIfCorrected(p, number, c.Digest)
 
-	isFirst := p.Last == 0
-	p.open(number, c.Digest)
-	if isFirst {
-		r.storeCheckpoint(p) // The entry's existence matters even before the next write.
-	} else {
-		r.noteChange(p)
+	if p.Last == 0 {
+		p.Key = codec.CheckpointKey(p.Name)
+		p.Order = r.NextOrder()
+		r.Checkpoints = append(r.Checkpoints, p)
 	}
+	p.Begin(number, c.Digest)
 	return ""
 }
 
@@ -155,17 +119,16 @@ func (r *reservation) endPart(c *Call) {
 		if r.Effects[at].Tries > 1 {
 			p.Repeated++
 		}
-		p.complete(number)
+		p.Complete(number)
 		r.dropPart(at)
-	} else if !r.hasCompletedInside(own) {
-		r.releaseItem(p, number)
+	} else if !r.HasCompletedInside(own.name, own.id) {
+		r.ReleaseItem(p, number)
 	}
-	r.noteChange(p)
 }
 
 // dropPart removes the entry of a done part, which has this index in r.Effects, and those of the effects inside it.
 func (r *reservation) dropPart(at int) {
-	prefix := InnerPrefix(r.Effects[at].Name, r.Effects[at].ID)
+	prefix := record.InnerPrefix(r.Effects[at].Name, r.Effects[at].ID)
 	r.Repeated = r.AllRepeated()
 
 	for i := len(r.Effects) - 1; i >= 0; i-- {
@@ -174,7 +137,7 @@ func (r *reservation) dropPart(at int) {
 			continue
 		}
 
-		if e.State == EffectBegun {
+		if e.State == record.EffectBegun {
 			r.running = slices.DeleteFunc(r.running, effectName{e.Name, e.ID}.matches)
 		}
 		r.resultBytes -= len(e.Result)
@@ -188,7 +151,7 @@ func (r *reservation) dropPart(at int) {
 func (r *reservation) hasReserveFor(n effectName) bool {
 	for _, e := range r.running {
 		if p, _ := r.asPart(e.Name, e.ID); p != nil {
-			return strings.HasPrefix(n.id, InnerPrefix(e.Name, e.ID)) && len(r.Effects) < 2*MaxEffects
+			return strings.HasPrefix(n.id, record.InnerPrefix(e.Name, e.ID)) && r.Entries() < 2*MaxEffects
 		}
 	}
 	return false
@@ -200,7 +163,7 @@ func (r *reservation) hasReserveFor(n effectName) bool {
 func (r *reservation) flagFollowedAmongParts(id string) {
 	for i := range r.Effects {
 		e := &r.Effects[i]
-		if e.State != EffectPermanent {
+		if e.State != record.EffectPermanent {
 			continue
 		}
 		if p, _ := r.asPart(e.Name, e.ID); p == nil && strings.HasPrefix(id, r.partAround(e.ID)) {
@@ -211,7 +174,7 @@ func (r *reservation) flagFollowedAmongParts(id string) {
 
 // isRoutine reports whether an act is the first try of a part, or of an effect inside one. The history of the attempts
 // lists those only if they fail, because it would otherwise be encoded again for each part.
-func (r *reservation) isRoutine(act Act) bool {
+func (r *reservation) isRoutine(act record.Act) bool {
 	p, _ := r.asPart(act.Name, act.ID)
 	return !act.Repeated && (p != nil || r.partAround(act.ID) != "")
 }

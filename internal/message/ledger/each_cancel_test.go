@@ -28,7 +28,7 @@ func TestCancelStoresThePartsThatEndedSinceTheLastWrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	stored := cluster.Records()[0]
-	if got := stored.CountParts(stored.Checkpoints()...); got.Done != 1 || got.Open != 1 {
+	if got := stored.CountParts(stored.Checkpoints...); got.Done != 1 || got.Open != 1 {
 		t.Errorf("the stored parts are %v, want one done and one open", got)
 	}
 }

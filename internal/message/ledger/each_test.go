@@ -1,6 +1,11 @@
 package ledger
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+)
 
 func TestPartsAndAttemptsKeepTheirBytes(t *testing.T) {
 	for _, text := range []string{
@@ -22,12 +27,6 @@ func TestPartsAndAttemptsKeepTheirBytes(t *testing.T) {
 			t.Errorf("the answer is %q, want %s", got, want)
 		}
 	}
-
-	const stored = "\x80\x80\x03\x00\x00\x00\x00\x00\x00\x00\x05"
-	j, err := ParseJournal([]byte(stored))
-	if err != nil || j.Failures != 5 || !j.flags.setAside || string(j.Append(nil)) != stored {
-		t.Errorf("the journal is %+v, %v, want one that is given up after 5 failures, and keeps its bytes", j, err)
-	}
 }
 
 // FuzzCheckpoint runs one part of a message with any stored checkpoint.
@@ -38,9 +37,9 @@ func FuzzCheckpoint(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, stored, id string) {
-		var rec Record
-		rec.Effects = []Effect{
-			{Name: CheckpointName, ID: CheckpointID("post"), State: EffectCompleted, Result: []byte(stored)},
+		var rec record.Record
+		if p, err := codec.ParseCheckpoint([]byte(stored)); err == nil {
+			rec.Checkpoints = append(rec.Checkpoints, p)
 		}
 		r := reserve(rec, new(Call), 1)
 
@@ -54,8 +53,10 @@ func FuzzCheckpoint(f *testing.F) {
 		if got := r.beginPart(part); got != AnswerCompleted {
 			t.Errorf("a second start is answered with %q, want %q", got, Completed)
 		}
-		if got, want := len(r.current().Checkpoints()), len(r.checkpoints); got != want {
-			t.Errorf("%d checkpoints can be read, want %d", got, want)
+		for _, p := range r.Checkpoints {
+			if _, err := codec.ParseCheckpoint(codec.CheckpointEntry(p).Result); err != nil {
+				t.Errorf("the checkpoint %+v cannot be read again: %v", p, err)
+			}
 		}
 	})
 }

@@ -1,5 +1,10 @@
 package ledger
 
+import (
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+)
+
 // OpExhausted reports that a source has made its last delivery of a message, and that this delivery could not begin. A
 // planned stop accepts this call, because a refusal by that stop is the usual cause.
 const OpExhausted Op = "exhausted"
@@ -28,17 +33,17 @@ func (l *Ledger) noteExhausted(c *Call) (Answer, error) {
 	}
 
 	// The message has no record yet, so create that of a first attempt that has failed.
-	if r.Stage() == StageNew {
+	if r.Stage() == record.StageNew {
 		r = reserve(r, &begin, term).Record
-		r.moveTo(StageFailed, onRefusal)
-		r.markAttempt(attemptWithdrawn)
+		r.MoveTo(record.StageFailed, record.OnRefusal)
+		r.MarkAttempt(record.AttemptWithdrawn)
 	}
 
-	r.Loose = Loose{Exhausted: true}
-	r.Error = Cut(c.Error, MaxError)
-	if err := l.store.Save(&r); err != nil {
+	r.Kind = record.Delivery
+	r.Loose = record.Loose{Exhausted: true}
+	r.Failure = codec.FailureOf(record.Cut(c.Error, MaxError))
+	if err := l.saveIdle(&r); err != nil {
 		return Answer{}, err
 	}
-	l.loose.add(&r, 0)
 	return Answer{term: term}, nil
 }

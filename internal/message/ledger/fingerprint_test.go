@@ -49,15 +49,3 @@ func TestBegunWorkBindsARequestToItsContent(t *testing.T) {
 		})
 	}
 }
-
-func TestJournalWithASecondFingerprintOpens(t *testing.T) {
-	j, err := ledger.ParseJournal([]byte("\x80\x80\xc0\x01\x00\x00\x02ab\x00\x00\x00\x00\x07"))
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	const want = "\x80\x80\x80\x01\x00\x00\x02ab\x00\x00\x00\x00"
-	if got := string(j.Append(nil)); got != want {
-		t.Errorf("the journal is written as %q, want %q", got, want)
-	}
-}

@@ -3,16 +3,17 @@ package ledger
 import (
 	"fmt"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // A handler may call Deliver for further messages, such as the rows of a file. Each of these inner deliveries has a
 // record of its own. This file notes in the outer record what an operator has to know about them.
 
-// Inner names a message that the handler of another one delivers.
-type Inner struct{ Workflow, ID string }
-
-// quoted names the message in the text of an error.
-func (m Inner) quoted() string { return fmt.Sprintf("%.200q of the workflow %.64q", m.ID, m.Workflow) }
+// describeInner names an inner message in the text of an error.
+func describeInner(m record.Inner) string {
+	return fmt.Sprintf("%.200q of the workflow %.64q", m.ID, m.Workflow)
+}
 
 // OpInner reports an inner delivery, which is a call of Deliver inside the handler of another message. Call.Delivery
 // identifies the outer delivery. Call.Mode is empty when the inner delivery begins, and otherwise says how it has
@@ -28,7 +29,7 @@ const OpInner Op = "inner"
 func (l *Ledger) noteInner(r *reservation, c *Call) (a Answer, _ error) {
 	isFirst := r.markInner()
 	if c.Mode == Failed || c.Mode == Permanent {
-		a.State = l.noteUnfinished(r, Inner{Workflow: c.Workflow, ID: c.Message}, c.Mode)
+		a.State = l.noteUnfinished(r, record.Inner{Workflow: c.Workflow, ID: c.Message}, c.Mode)
 	}
 	if a.State == AnswerPermanent {
 		return a, l.save(r)
@@ -61,10 +62,4 @@ func (r *reservation) concludeInner(end *Call) {
 	if !wasCutOff || !r.IsPartlyDone() {
 		r.Advanced = 0
 	}
-}
-
-// IsPartlyDone reports whether the message has completed an inner delivery, and its attempt is in progress or was cut
-// off.
-func (r *Record) IsPartlyDone() bool {
-	return r.Advanced != 0 && r.Stage().IsPending()
 }

@@ -1,33 +1,20 @@
 package ledger
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // Only the outer handler can deliver an inner message again. So if that handler goes on without one, its own message
 // must not be done. Nor may it run again by itself, because the handler may have fallen back to something else. It is
 // kept for an operator, whatever its source is, and without a limit.
 
-const (
-	// lacksInnerPrefix begins the error of a message that is kept for an inner one.
-	lacksInnerPrefix = "the handler has gone on without an inner message"
-	// ignoredRemedy ends that error if the handler has succeeded.
-	ignoredRemedy = "return the error of its Deliver, or let an optional message return profiler.Permanent"
-
-	// IncompletePart begins the error of a part that is rejected although its function has succeeded.
-	IncompletePart = "the part has gone on without an inner message"
-)
-
-// NamesIncompletePart reports whether the text of an error stems from a part with the error IncompletePart. The work of
-// that part has happened, so its message and those around it must begin no undo or fallback, and are kept.
-func NamesIncompletePart(text string) bool { return strings.Contains(text, IncompletePart) }
-
 // isUnfinished reports whether an inner message still needs its outer handler. It does not if it has ended, if another
 // delivery is processing it, or if Resume continues it.
-func (l *Ledger) isUnfinished(inner Inner) bool {
+func (l *Ledger) isUnfinished(inner record.Inner) bool {
 	r, err := l.find(inner.Workflow, inner.ID)
 	if err != nil {
 		return true
@@ -35,7 +22,7 @@ func (l *Ledger) isUnfinished(inner Inner) bool {
 
 	l.loadFromArchive(&r, &Call{Workflow: inner.Workflow, Message: inner.ID})
 	isResumed := r.Stage().IsInFlight() && l.hasResumer(&r)
-	hasEnded := r.Stage() != StageNew && !r.Stage().IsPending()
+	hasEnded := r.Stage() != record.StageNew && !r.Stage().IsPending()
 	return !hasEnded && !isResumed && !l.Holds(r.Key)
 }
 
@@ -44,7 +31,7 @@ func (l *Ledger) isUnfinished(inner Inner) bool {
 //
 // The outer handler takes a permanent error for work that has not happened, and may undo its own or use a fallback. So
 // it must not act on that of a message which is set aside although its work has happened.
-func (l *Ledger) noteUnfinished(r *reservation, inner Inner, mode Mode) AnswerState {
+func (l *Ledger) noteUnfinished(r *reservation, inner record.Inner, mode Mode) AnswerState {
 	state := AnswerFailed
 	if mode == Permanent {
 		r.failedInner = inner
@@ -55,12 +42,12 @@ func (l *Ledger) noteUnfinished(r *reservation, inner Inner, mode Mode) AnswerSt
 		r.hasInnerAside = true
 
 		if stored.LacksResult() {
-			r.giveUpForResult(fmt.Sprintf("that concerns its inner message %s; retry that one first", inner.quoted()))
+			r.giveUpForResult(fmt.Sprintf("that concerns its inner message %s; retry that one first", describeInner(inner)))
 			return AnswerPermanent
 		}
-		if stored.LacksInner() && strings.HasSuffix(stored.Error, ignoredRemedy) {
+		if stored.LacksInner() && stored.Reason == record.IgnoredInner {
 			state = AnswerCompleted
-		} else if NamesIncompletePart(stored.Error) {
+		} else if stored.Reason == record.IncompletePart {
 			state = AnswerPermanent
 		}
 	}
@@ -80,18 +67,14 @@ func (r *reservation) noteIncompleteEffect(end *Call) {
 	}
 }
 
-func (r *Record) hasIncompleteEffect() bool {
-	return slices.ContainsFunc(r.Effects, func(e Effect) bool { return e.Incomplete })
-}
-
 // missingInner returns an inner message for which the outer one has to be kept at this end. Its name is empty if only
 // release 0.13.0 or an earlier attempt knew it. A permanent error counts like a success if the message has parts, or if
 // it stems from a part that has gone on without an inner message.
-func (l *Ledger) missingInner(r *reservation, end *Call) (_ Inner, isMissing bool) {
-	hasIncompletePart := NamesIncompletePart(end.Error)
+func (l *Ledger) missingInner(r *reservation, end *Call) (_ record.Inner, isMissing bool) {
+	hasIncompletePart := codec.NamesIncompletePart(end.Error)
 	hasParts := r.HasCheckpoint() || hasIncompletePart
 	if end.Mode == Failed || (end.Mode == Permanent && !hasParts) {
-		return Inner{}, false
+		return record.Inner{}, false
 	}
 
 	if i := slices.IndexFunc(r.unfinishedInner, l.isUnfinished); i >= 0 {
@@ -103,36 +86,35 @@ func (l *Ledger) missingInner(r *reservation, end *Call) (_ Inner, isMissing boo
 
 	// The handler has finished those messages after all.
 	if len(r.unfinishedInner) > 0 {
-		r.FailedInner = Inner{}
+		r.FailedInner = record.Inner{}
 		for i := range r.Effects {
 			r.Effects[i].Incomplete = false
 		}
 	}
-	return Inner{}, false
+	return record.Inner{}, false
 }
 
 // keepForInner sets the message aside for a missing inner one, and adapts the end and its answer. The caller of a
 // request still gets the handler's response, because an error would make it place its order again.
-func (r *reservation) keepForInner(missing Inner, end *Call, a *Answer) {
-	r.moveTo(StageKept, onMissingInner)
+func (r *reservation) keepForInner(missing record.Inner, end *Call, a *Answer) {
+	r.MoveTo(record.StageKept, record.OnMissingInner)
 	r.failedInner = missing
 	r.Reply = storableReply(end.Reply)
 
-	text := lacksInnerPrefix
-	if missing.ID != "" {
-		text += ", " + missing.quoted()
+	reason := record.MissingInner
+	if end.Error == "" {
+		reason = record.IgnoredInner
 	}
-	end.Error = text + "; " + cmp.Or(end.Error, ignoredRemedy)
+
+	details := "; " + end.Error
+	if missing.ID != "" {
+		details = ", " + describeInner(missing) + details
+	}
+	end.Error = codec.Word(reason, details)
 
 	a.SetAside = true
-	if end.Mode == Completed && r.Origin() != FromRequest {
+	if end.Mode == Completed && r.Origin() != record.FromRequest {
 		a.State = AnswerPermanent
 		a.Error = end.Error
 	}
-}
-
-// LacksInner reports whether the message is kept because its handler has gone on without an inner message.
-// Record.FailedInner names that one.
-func (r *Record) LacksInner() bool {
-	return r.Stage() == StageKept && strings.HasPrefix(r.Error, lacksInnerPrefix)
 }

@@ -1,6 +1,10 @@
 package ledger
 
-import "time"
+import (
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+)
 
 // OpLease is like an OpRenew for all deliveries of the session. Its answer also says how long a planned stop may last.
 const OpLease Op = "lease"
@@ -18,7 +22,7 @@ func (s *Session) describeLease() (Answer, error) {
 	}
 
 	for number, r := range s.open {
-		if r.term != term || r.Stage() == StageCancelled {
+		if r.term != term || r.Stage() == record.StageCancelled {
 			a.Excluded = append(a.Excluded, number)
 		}
 	}

@@ -1,5 +1,5 @@
 // Package ledger is the state machine of a message. It records deliveries with their effects, and reported messages
-// with their producers (report*.go), and decides which may run. Each message has one [Record]. While an attempt is in
+// with their producers (report*.go), and decides which may run. Each message has one [record.Record]. While an attempt is in
 // progress, the ledger owns that record, and otherwise the [Store] does.
 //
 // The ledger never runs a handler, because the source of a message decides when to deliver it again.
@@ -12,13 +12,13 @@ package ledger
 import (
 	"errors"
 	"iter"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/failure"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -27,10 +27,11 @@ var (
 	// ErrNotMaster has the text of cache.ErrNotMaster, so errors.Is also matches that error.
 	ErrNotMaster error = failure.Stored("cache: this instance is not the master")
 
-	ErrStopping = errors.New("the service is being handed over")
+	ErrStopping = errors.New(codec.Word(record.Refused, ""))
 	ErrBusy     = errors.New("a delivery of the message is in progress")
 	ErrDone     = errors.New("the message is done")
 	ErrNotEnded = errors.New("the message has not ended")
+	ErrRun      = errors.New("mirror: the message is a run of a workflow, which resumes by itself")
 
 	// ErrUnreplicated is wrapped by the error of a [Store] that has saved a record, but can never commit it.
 	ErrUnreplicated = errors.New("the settings of the cache switch its replication off")
@@ -39,17 +40,14 @@ var (
 // Store keeps the records.
 type Store interface {
 	// The lock guards the ledger, so that other writers of the store can exclude it. The ledger holds the lock while it
-	// calls Load, Peek, Save, SaveEnd and Remove.
+	// calls Load, Peek, Save and Remove.
 	sync.Locker
 	// Load returns the record with this key. The result has StageNew if there is none.
-	Load(key string) Record
+	Load(key string) record.Record
 	// Peek is like Load, but does not delay the eviction of the record. The result must not be saved.
-	Peek(key string) Record
+	Peek(key string) record.Record
 	// Save writes a record, and waits for nothing.
-	Save(r *Record) error
-	// SaveEnd is like Save for a message that has failed or is done without a delivery. It writes only the state and
-	// the error, so a reported message stays one.
-	SaveEnd(r *Record) error
+	Save(r *record.Record) error
 	// Remove removes a record if it exists. It does not wait for the commit.
 	Remove(key string)
 
@@ -60,10 +58,13 @@ type Store interface {
 	// Lease returns for how long this instance is sure to stay master.
 	Lease() time.Duration
 	// InFlight returns the records of a workflow that are in flight.
-	InFlight(workflow string) iter.Seq[Record]
+	InFlight(workflow string) iter.Seq[record.Record]
+	// Suspects returns the keys of all messages that have a [record.Concern], and perhaps of others. isComplete is
+	// false if the store may still hide the last writes of the previous master. It is called without the lock.
+	Suspects(onlyInFlight bool) (keys []string, isComplete bool)
 	// Finished visits a page of the records of deliveries that are not in flight, and have at least size bytes. Pass
 	// "" for the first page, and then next, which is "" after the last.
-	Finished(size int, from string, visit func(*Record)) (next string)
+	Finished(size int, from string, visit func(*record.Record)) (next string)
 	// Limits returns how many finished records the store keeps, and how much memory the bodies of their replies may
 	// take. It may be called with or without the lock, like Lease.
 	Limits() Limits
@@ -76,8 +77,10 @@ type Ledger struct {
 	store      Store
 	term       atomic.Uint64 // changes when a term begins or ends, and is odd during one
 	committing atomic.Int32  // how many answers to deliveries wait for a commit
-	loose      looseList     // the ended messages that may be half done
-	doubts     doubtList     // the ended messages whose effects an operator should check
+	index      index         // the messages that need an operator
+	// searching is held during a search of the whole store. searchedInFlight is the term of the last other search.
+	searching        sync.Mutex
+	searchedInFlight atomic.Uint64
 	// archive is the store as an Archive, or nil if the store evicts nothing.
 	archive Archive
 	// sharedWithSlaves says that an embedded program uses the ledger also while its instance is not master.
@@ -97,7 +100,6 @@ type Ledger struct {
 	target       shell.Target             // the cluster on which the commands in errors act
 	reservations map[string]*reservation  // the deliveries in progress, by the key of their record
 	resumers     map[string]int           // how many sessions run Resume for each workflow
-	aside        map[string][]string      // the keys of the messages that were set aside, by workflow
 	stopping     bool                     // whether a planned stop has begun
 	unsaved      []delayedSave            // the changes that saveSoon has delayed, the oldest first
 	isSaveTimed  bool                     // whether a timer will call saveDue
@@ -126,10 +128,7 @@ type Ledger struct {
 func New(s Store) *Ledger {
 	l := &Ledger{store: s, reservations: map[string]*reservation{}, resumers: map[string]int{}}
 	l.archive, _ = s.(Archive)
-	l.aside = map[string][]string{}
 	l.term.Store(1)
-	l.loose.reset()
-	l.doubts.reset(false)
 	return l
 }
 
@@ -156,9 +155,7 @@ func (l *Ledger) Open() {
 
 	l.stopping = false
 	l.room = room{}
-	clear(l.aside)
-	l.loose.reset()
-	l.doubts.reset(false)
+	l.index.reset()
 	l.term.Or(1) // an odd number means that a term is in progress
 }
 
@@ -212,14 +209,14 @@ func (l *Ledger) Delivers(workflow, id string) bool {
 
 	isReservedAt := func(key string) bool {
 		r := l.reservations[key]
-		isDelivery := r != nil && r.Delivered
-		return isDelivery && r.Workflow == workflow && r.ID() == id
+		isDelivery := r != nil && r.Kind == record.Delivery
+		return isDelivery && r.Workflow == workflow && r.ID == id
 	}
-	return len(l.reservations) > 0 && (isReservedAt(id) || isReservedAt(SecondKey(workflow, id)))
+	return len(l.reservations) > 0 && (isReservedAt(id) || isReservedAt(codec.SecondKey(workflow, id)))
 }
 
 // load returns the record with this key. If a delivery is in progress, its reservation has the newest version.
-func (l *Ledger) load(key string) Record {
+func (l *Ledger) load(key string) record.Record {
 	if r := l.reservations[key]; r != nil {
 		return *r.current()
 	}
@@ -229,37 +226,33 @@ func (l *Ledger) load(key string) Record {
 var errKeysTaken = errors.New("messages of other workflows have both keys that this id can be stored under")
 
 // find returns the record of a message, which has StageNew if there is none. A record is normally stored under the
-// message's id. It is stored under "ID (WORKFLOW)", see [SecondKey], if another workflow has used that id first, or if
+// message's id. It is stored under "ID (WORKFLOW)", see [codec.SecondKey], if another workflow has used that id first, or if
 // the id itself has that form.
-func (l *Ledger) find(workflow, id string) (Record, error) {
-	var first Record
-	ambiguous := isLikeSecondKey(workflow, id)
+func (l *Ledger) find(workflow, id string) (record.Record, error) {
+	var first record.Record
+	ambiguous := codec.IsLikeSecondKey(workflow, id)
 	if !ambiguous {
 		first = l.load(id)
-		if first.Workflow == workflow && first.Stage() != StageNew {
+		if first.Workflow == workflow && first.Stage() != record.StageNew {
 			return first, nil
 		}
 	}
 
-	second := l.load(SecondKey(workflow, id))
+	second := l.load(codec.SecondKey(workflow, id))
 	switch {
-	case second.Workflow == workflow && second.Stage() != StageNew:
+	case second.Workflow == workflow && second.Stage() != record.StageNew:
 		return second, nil
-	case first.isDoneBy(workflow): // the record under the id says that this workflow has completed it too
-		done := NewRecord(second.Key, workflow, StageDone)
+	case first.IsDoneBy(workflow): // the record under the id says that this workflow has completed it too
+		done := record.New(record.Delivery, second.Key, workflow, record.StageDone)
+		done.ID = id
 		done.Stamp = first.Stamp
 		return done, nil
-	case first.Stage() == StageNew && !ambiguous:
-		return Record{Key: id, Workflow: workflow}, nil
-	case second.Stage() == StageNew:
-		return Record{Key: second.Key, Workflow: workflow}, nil
+	case first.Stage() == record.StageNew && !ambiguous:
+		return record.Record{Key: id, ID: id, Workflow: workflow}, nil
+	case second.Stage() == record.StageNew:
+		return record.Record{Key: second.Key, ID: id, Workflow: workflow}, nil
 	}
-	return Record{}, errKeysTaken
-}
-
-// isLikeSecondKey reports whether an id has the form of a [SecondKey] of the workflow.
-func isLikeSecondKey(workflow, id string) bool {
-	return strings.HasSuffix(id, ")") && strings.HasSuffix(id, SecondKey(workflow, ""))
+	return record.Record{}, errKeysTaken
 }
 
 // Completed reports whether the workflow has completed the message with this id.
@@ -267,101 +260,14 @@ func (l *Ledger) Completed(workflow, id string) bool {
 	l.store.Lock()
 	defer l.store.Unlock()
 	r, err := l.find(workflow, id)
-	return err == nil && r.Stage() == StageDone
-}
-
-// Cancel ends a message for an operator, so that its deliveries fail permanently. A delivery in progress is
-// interrupted. Cancel does not wait for the commit.
-func (l *Ledger) Cancel(key string) error {
-	l.store.Lock()
-	defer l.store.Unlock()
-
-	held := l.reservations[key]
-	r := new(l.store.Load(key))
-	if held != nil {
-		r = held.current()
-	}
-
-	switch {
-	case r.Stage() == StageDone:
-		return ErrDone
-	case r.Stage() == StageNew:
-		return nil
-	}
-
-	l.renewPromise(r.Workflow)
-	before := *r
-	l.loose.remove(r)
-	if r.Stage().IsPending() {
-		r.moveTo(StageCancelled, onCancel)
-	} else {
-		r.moveTo(StageCancelled, onLateCancel)
-	}
-	r.Reply = delivery.Reply{}
-	if r.isReported() {
-		r.AsReport = true
-		r.Report.Stranded = false
-	}
-
-	if err := l.store.Save(r); err != nil {
-		*r = before
-		return err
-	}
-	if held == nil {
-		l.endInheritedParcels(r)
-	}
-
-	l.doubts.update(r, 0)
-	if held != nil {
-		held.cancelledAt = time.Now().UnixMilli()
-		held.interrupt(delivery.ErrCancelled)
-	}
-	return nil
-}
-
-// Retry reopens a message that is cancelled, has failed or is set aside, so that it is in flight and its next delivery
-// runs again. It does not wait for the commit.
-func (l *Ledger) Retry(key string) error { return l.retry(key, false) }
-
-// RetryCorrected is like Retry, for an operator who has made sure that the open parts may run with other items. The
-// effects inside a part whose item changes run again. It also accepts a message with parts between two attempts.
-func (l *Ledger) RetryCorrected(key string) error { return l.retry(key, true) }
-
-func (l *Ledger) retry(key string, isCorrected bool) error {
-	l.store.Lock()
-	defer l.store.Unlock()
-
-	r := l.load(key)
-	correctsParts := isCorrected && r.HasCheckpoint()
-	switch {
-	case l.Holds(key):
-		return ErrBusy
-	case r.Stage() == StageDone:
-		return ErrDone
-	case r.Stage() == StageActive && !correctsParts, r.Stage() == StageNew:
-		return ErrNotEnded
-	case r.IsReplaced():
-		return errReplaced
-	}
-
-	r.reopen()
-	if correctsParts {
-		r.acceptCorrections()
-	}
-
-	l.loose.remove(&r)
-	r.Resumed = l.hasResumer(&r)
-	if err := l.store.Save(&r); err != nil {
-		return err
-	}
-
-	l.doubts.update(&r, 0)
-	return l.unarchive(&r)
+	return err == nil && r.Stage() == record.StageDone
 }
 
 // hasResumer reports whether a program's Resume will retry the message. Resume skips the messages that an adapter's
 // source retries.
-func (l *Ledger) hasResumer(r *Record) bool { return r.Source == "" && l.resumers[r.Workflow] > 0 }
+func (l *Ledger) hasResumer(r *record.Record) bool {
+	return r.Source == "" && l.resumers[r.Workflow] > 0
+}
 
 // save writes the record of a delivery in progress to the store, and keeps the error for ensureSaved.
 func (l *Ledger) save(r *reservation) error {
@@ -382,4 +288,14 @@ func (l *Ledger) ensureSaved(r *reservation) error {
 		return l.save(r)
 	}
 	return r.saveErr
+}
+
+// saveIdle writes the record of a message that nobody is processing, and updates the index.
+func (l *Ledger) saveIdle(r *record.Record) error {
+	if err := l.store.Save(r); err != nil {
+		return err
+	}
+
+	l.index.update(r, 0)
+	return nil
 }

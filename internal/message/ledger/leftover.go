@@ -1,57 +1,95 @@
 package ledger
 
-import "bytes"
+import (
+	"errors"
 
-// This file ends the messages in flight that their source will not deliver again. It also serves reported messages.
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+)
 
-// droppedText is the only sign in a record that its message was dropped, so it must never change.
-const droppedText = "it was left in flight, and its source did not deliver it again"
+// This file ends the messages that nobody is processing, without a delivery. None of its functions waits for the commit.
 
-// WasDropped reports whether [Ledger.Drop] has ended the message, and nothing has happened to it since.
-func (r *Record) WasDropped() bool { return !r.Stage().IsInFlight() && IsDropError(r.Error) }
-
-// IsDropError reports whether text is the stored error of a dropped message, for a caller that has no [Record].
-func IsDropError(text string) bool { return text == droppedText }
-
-// MayBeDropped is a quick test that is true for all bytes that contain the record of a dropped message.
-func MayBeDropped(stored []byte) bool { return bytes.Contains(stored, []byte(droppedText)) }
-
-// Drop ends the wait for another delivery of an active message, so that the store may evict its record. It does not
-// wait for the commit.
+// Drop ends the wait for another delivery of an active message, so that the store may evict its record.
 func (l *Ledger) Drop(key string) error {
+	return l.changeIdle(key, func(r *record.Record) error {
+		if r.Stage() != record.StageActive || !r.Kind.IsMessage() {
+			return nil
+		}
+
+		r.MoveTo(record.StageFailed, record.OnDrop)
+		r.Failure = codec.FailureOf(codec.Word(record.Dropped, ""))
+		return l.saveEnded(r)
+	})
+}
+
+// NoteDoneElsewhere marks a message in flight as done, because the other master of a split has completed it.
+func (l *Ledger) NoteDoneElsewhere(key string) error {
+	return l.changeIdle(key, func(r *record.Record) error {
+		if !r.Stage().IsInFlight() || !r.Kind.IsMessage() {
+			return nil
+		}
+
+		r.MoveTo(record.StageDone, record.OnDoneElsewhere)
+		return l.saveEnded(r)
+	})
+}
+
+// Settle ends a message as done or as failed, because the program has decided so. It creates the record if the key has
+// none, or has a user's entry.
+func (l *Ledger) Settle(key string, isDone bool) error {
+	return l.changeIdle(key, func(r *record.Record) error {
+		if r.Stage() == record.StageNew || r.Kind == record.UsersEntry {
+			*r = record.Record{Kind: record.Reported, Key: key, ID: key, Report: new(record.Report)}
+		}
+
+		switch stage := r.Stage(); {
+		case stage == record.StageReplaced: // Its id belongs to another message.
+		case isDone && stage != record.StageDone:
+			r.MoveTo(record.StageDone, record.OnSettle)
+		case !isDone && stage == record.StageKept:
+			r.MoveTo(record.StageFinal, record.OnSettle)
+		case !isDone && (stage == record.StageNew || stage == record.StageDone || stage.IsInFlight()):
+			r.MoveTo(record.StageFailed, record.OnSettle)
+		}
+		return l.saveEnded(r)
+	})
+}
+
+// changeIdle calls change with the record under a key, unless that is a run or its message is being processed.
+func (l *Ledger) changeIdle(key string, change func(*record.Record) error) error {
 	l.store.Lock()
 	defer l.store.Unlock()
 	if l.Holds(key) {
 		return ErrBusy
 	}
 
-	if r := l.load(key); r.Stage() == StageActive {
-		r.moveTo(StageFailed, onDrop)
-		r.Error = droppedText
-		if err := l.store.SaveEnd(&r); err != nil {
-			return err
+	r := l.store.Load(key)
+	if r.Kind == record.Run || r.Kind == record.Note {
+		return ErrRun
+	}
+	return change(&r)
+}
+
+// saveEnded ends the parcels of a message that has ended without a delivery, and saves its record.
+func (l *Ledger) saveEnded(r *record.Record) error {
+	isDone := r.Stage() == record.StageDone
+	if isDone {
+		r.Failure = record.Failure{}
+	}
+
+	if p := r.Report; p != nil {
+		l.endParcels(r.ID, p.Parcels, isDone)
+		p.Stranded = false
+		if isDone {
+			p.Steps = nil
+			p.Parcels = nil
+			p.DoubtOf = ""
 		}
 	}
 
-	l.doubts.update(new(l.load(key)), 0)
+	if err := l.store.Save(r); err != nil && !errors.Is(err, ErrUnreplicated) {
+		return err
+	}
+	l.index.update(r, 0)
 	return nil
-}
-
-// NoteDoneElsewhere marks a message in flight as done, because the other master of a split has completed it. It does
-// not wait for the commit.
-func (l *Ledger) NoteDoneElsewhere(key string) error {
-	l.store.Lock()
-	defer l.store.Unlock()
-	if l.Holds(key) {
-		return ErrBusy
-	}
-
-	r := l.load(key)
-	if !r.Stage().IsInFlight() {
-		return nil
-	}
-
-	r.moveTo(StageDone, onDoneElsewhere)
-	r.Error = ""
-	return l.store.SaveEnd(&r)
 }

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
@@ -97,7 +98,7 @@ func (c *Call) pack() packed {
 		p.name = c.Effect
 		p.id = c.EffectID
 		if c.Incomplete {
-			p.text = incompleteMarker
+			p.text = "(inner delivery)"
 		}
 	case OpStep, OpPublish:
 		p = packed{name: c.Step, id: c.Run, text: c.Instance, stamp: c.Parcel}
@@ -106,7 +107,7 @@ func (c *Call) pack() packed {
 		p.id = c.Run
 		p.stamp = c.Parcel
 	case OpEnd:
-		p.name = c.loose().String()
+		p.name = codec.LooseText(c.loose())
 		p.id = c.Owed
 		if c.Retained {
 			p.stamp = retainedMarker
@@ -160,7 +161,7 @@ func (c *Call) unpack(p *packed) {
 		c.EffectID = p.id
 		c.Took = p.time
 		if c.Mode == Completed {
-			c.Incomplete = p.text == incompleteMarker
+			c.Incomplete = p.text == "(inner delivery)"
 		} else {
 			c.Error = p.text
 		}
@@ -176,8 +177,8 @@ func (c *Call) unpack(p *packed) {
 		c.Error = p.text
 		c.Took = p.time
 	case OpEnd:
-		c.Incomplete = p.name == incompleteMarker
-		c.Exhausted = p.name == exhaustedMarker
+		c.Incomplete = p.name == "(inner delivery)"
+		c.Exhausted = p.name == "(exhausted)"
 		if !c.Incomplete && !c.Exhausted {
 			c.Unread = p.name
 		}

@@ -4,26 +4,12 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // This file notices two mistakes of a program that keep a message from ever being done: its HTTP handler writes no
 // status, or its id is invalid. They are only reported, and change no delivery.
-
-// SilentError is the error of a request whose handler has written no status under httphook.Middleware. The
-// adapter declares that in no other way.
-const SilentError = "the handler wrote no status"
-
-// IsSilent reports whether the handler of an HTTP request has completed all the effects that it has begun, and has then
-// returned without a status. Package net/http answers 200 in that case.
-func (r *Record) IsSilent() bool {
-	wroteNothing := r.Silent || (r.Origin() == FromRequest && r.Error == SilentError)
-	if !wroteNothing || r.Open || len(r.Effects) == 0 {
-		return false
-	}
-
-	showsFailure := func(e Effect) bool { return e.State != EffectCompleted || e.IsMark() }
-	return !slices.ContainsFunc(r.Effects, showsFailure)
-}
 
 // OpInvalid says that Deliver has rejected an id in Call.Workflow, for the reason in Call.Error.
 const OpInvalid Op = "invalid"
@@ -51,7 +37,7 @@ func (l *Ledger) noteInvalidID(c *Call) {
 	}
 	delete(l.invalidIDs, c.Workflow)
 	if len(l.invalidIDs) < maxInvalidIDs {
-		l.invalidIDs[c.Workflow] = InvalidID{Workflow: c.Workflow, Error: Cut(c.Error, MaxError), At: time.Now()}
+		l.invalidIDs[c.Workflow] = InvalidID{Workflow: c.Workflow, Error: record.Cut(c.Error, MaxError), At: time.Now()}
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // This file keeps the mistakes that a program has noticed in a handler or its caller. They are neither stored nor
@@ -72,8 +74,8 @@ func (l *Ledger) addMistake(c *Call) {
 		Kind:     c.Mode,
 		Workflow: c.Workflow,
 		ID:       c.Message,
-		Effect:   Cut(c.Effect, MaxName),
-		Path:     Cut(c.Error, MaxError),
+		Effect:   record.Cut(c.Effect, MaxName),
+		Path:     record.Cut(c.Error, MaxError),
 		At:       time.Now(),
 	}
 

@@ -1,34 +1,9 @@
 package ledger
 
-// Origin says where a message came from.
-type Origin uint8
-
-const (
-	// FromProgram is a message that the program itself or folder.Consume has passed to Deliver.
-	FromProgram Origin = iota
-	// FromRequest is a request over HTTP or gRPC. Its caller gets the stored reply, and may never come again.
-	FromRequest
-	// FromBroker is a message that an adapter has received from a broker.
-	FromBroker
-)
-
-// String returns "program", "request" or "broker".
-func (o Origin) String() string { return [...]string{"program", "request", "broker"}[o] }
-
-// Origin returns where the message came from. The adapters do not declare that, but only requests have a
-// fingerprint, and only adapters say that their source retries.
-func (s *Sender) Origin() Origin {
-	switch {
-	case s.Fingerprint != "":
-		return FromRequest
-	case s.Source == Repeats, s.Source == Ordered:
-		return FromBroker
-	}
-	return FromProgram
-}
+import "github.com/interlok-ha/interlok-ha/internal/message/record"
 
 // Origin returns where the message of an OpBegin comes from.
-func (c *Call) Origin() Origin {
-	sender := Sender{Source: c.Mode, Fingerprint: c.Fingerprint}
+func (c *Call) Origin() record.Origin {
+	sender := record.Sender{Source: record.Source(c.Mode), Fingerprint: c.Fingerprint}
 	return sender.Origin()
 }

@@ -27,8 +27,8 @@ func (s *Session) listResults(r *reservation) (Answer, error) {
 		return a, err
 	}
 
-	a.Results = r.current().results()
-	a.Begun = r.hasEffects()
+	a.Results = r.results()
+	a.Begun = r.HasEffects()
 	return a, nil
 }
 

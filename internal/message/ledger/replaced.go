@@ -3,9 +3,10 @@ package ledger
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -20,39 +21,24 @@ const maxReplaced = 100
 
 var errReplaced = errors.New("its source has given its id to another message, so it cannot be delivered again")
 
-func replacedSuffix(stamp string) string { return " (replaced " + stamp + ")" }
-
-// IsReplaced reports whether the record with this key and stamp belongs to a message whose id another one has taken.
-func IsReplaced(key, stamp string) bool {
-	return stamp != "" && strings.HasSuffix(key, ")") && strings.HasSuffix(key, replacedSuffix(stamp))
-}
-
-// IsReplaced reports whether another message has taken the id of this one.
-func (r *Record) IsReplaced() bool { return IsReplaced(r.Key, r.Stamp) }
-
-// isHalfDone reports whether the message has not succeeded, although something may have happened for it.
-func (r *Record) isHalfDone() bool {
-	return r.NeedsCheck() || (r.Stage().IsPending() && r.Has(EffectCompleted))
-}
-
 // keepReplaced is called when a source has given the id of the message r to a new message. If r is half done,
 // keepReplaced stores it as failed under a key of its own, so that an operator can check it. It returns a warning for
 // the program's log, or "" if r was not half done.
-func (l *Ledger) keepReplaced(r Record) (warning string) {
-	if !r.isHalfDone() {
+func (l *Ledger) keepReplaced(r record.Record) (warning string) {
+	if !r.IsHalfDone() {
 		return ""
 	}
 
 	warning = fmt.Sprintf("in-doubt: the message %.200q of the workflow %.64q was half done, and its source has given "+
-		"its id to another message; ask the receivers about %s", r.Key, r.Workflow, r.effectKeys())
+		"its id to another message; ask the receivers about %s", r.Key, r.Workflow, effectKeys(&r))
 
-	l.loose.remove(&r)
-	r.moveTo(StageReplaced, onReuse)
-	r.Key += replacedSuffix(r.Stamp)
-	r.markAttempt(attemptWrittenOff)
+	r.DropLooseEnd()
+	r.MoveTo(record.StageReplaced, record.OnReuse)
+	r.Key = codec.ReplacedKey(r.Key, r.Stamp)
+	r.MarkAttempt(record.AttemptWrittenOff)
 	r.Acknowledged = false
-	r.Error = errReplaced.Error()
-	l.doubts.update(&r, 0)
+	r.Failure = codec.FailureOf(errReplaced.Error())
+	l.index.update(&r, 0)
 	if l.room.replaced == maxReplaced {
 		return warning
 	}
@@ -64,12 +50,9 @@ func (l *Ledger) keepReplaced(r Record) (warning string) {
 }
 
 // effectKeys names the first effects of the message with their keys.
-func (r *Record) effectKeys() string {
-	effects := slices.DeleteFunc(slices.Clone(r.Effects), Effect.IsMark)
-	effects = slices.DeleteFunc(effects, Effect.IsCheckpoint)
-
+func effectKeys(r *record.Record) string {
 	var names []string
-	for _, e := range effects[:min(len(effects), maxKeptEffects)] {
+	for _, e := range r.Effects[:min(len(r.Effects), record.MaxKeptEffects)] {
 		names = append(names, fmt.Sprintf("the effect %.64q with the key %s", e.Name, r.KeyOf(e)))
 	}
 	return strings.Join(names, ", ")

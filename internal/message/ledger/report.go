@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // This file begins and ends the attempts of reported messages. Such a message is stored under its id, whatever its
@@ -17,6 +19,13 @@ import (
 var (
 	errIDOfRun   = errors.New("the id belongs to a run of a durable workflow; give the message another id")
 	errBadReport = fmt.Errorf("an id and a name need between 1 and %d bytes", MaxReported)
+)
+
+const (
+	// maxCalls is the number of listed calls at which a further producer is refused.
+	maxCalls = record.MaxListed - record.MaxEndedCalls
+	// maxReportedError is how many bytes of an error's text are stored.
+	maxReportedError = 8 << 10
 )
 
 // Limited is a [Store] that can tell in advance whether a record fits.
@@ -28,9 +37,9 @@ type Limited interface {
 
 // reporting is the part of a reservation that only a reported message has.
 type reporting struct {
-	Report
+	record.Report
 	// past has the calls of producers that have ended, and those that earlier attempts have left.
-	past    []Step
+	past    []record.Step
 	running []run
 	// sent has the last parcels of the calls in past.
 	sent []parcel
@@ -72,7 +81,7 @@ func (s *Session) beginReport(c *Call) (Answer, error) {
 	held := l.reservations[c.Message]
 	replaces := held != nil && held == own && c.Mode == Again
 	switch {
-	case replaces && held.Stage() == StageCancelled:
+	case replaces && held.Stage() == record.StageCancelled:
 		return Answer{State: Cancelled}, nil
 	case !replaces && l.isTaken(c), c.Mode == Once && l.owesUndo(c.Workflow, c.Message):
 		return Answer{State: Busy}, nil
@@ -124,16 +133,16 @@ func (l *Ledger) isTaken(c *Call) bool {
 	if held := l.reservations[c.Message]; held != nil && (held.report != nil || held.Workflow == c.Workflow) {
 		return true
 	}
-	return len(l.reservations) > 0 && l.Holds(SecondKey(c.Workflow, c.Message))
+	return len(l.reservations) > 0 && l.Holds(codec.SecondKey(c.Workflow, c.Message))
 }
 
 // hasCompleted reports whether the workflow of an OpBegin has completed its message, by the store or by the archive.
 func (l *Ledger) hasCompleted(c *Call) bool {
 	r, err := l.find(c.Workflow, c.Message)
-	if isLikeSecondKey(c.Workflow, c.Message) && r.Stage() == StageNew { // Unlike a delivery, it has its id as its key.
+	if codec.IsLikeSecondKey(c.Workflow, c.Message) && r.Stage() == record.StageNew { // Unlike a delivery, it has its id as its key.
 		r = l.load(c.Message)
-		if r.Stage() != StageNew {
-			return !r.Delivered && r.isDoneBy(c.Workflow) && !delivery.Differ(c.Stamp, r.Stamp)
+		if r.Stage() != record.StageNew {
+			return r.Kind != record.Delivery && r.IsDoneBy(c.Workflow) && !delivery.Differ(c.Stamp, r.Stamp)
 		}
 	}
 	if err != nil || delivery.Differ(c.Stamp, r.Stamp) {
@@ -141,38 +150,35 @@ func (l *Ledger) hasCompleted(c *Call) bool {
 	}
 
 	l.loadFromArchive(&r, c)
-	return r.Stage() == StageDone
+	return r.Stage() == record.StageDone
 }
 
 // claimID returns the record that the attempt of an OpBegin continues. isNew says that the store has nothing under the
-// id. The record of another workflow's delivery moves to its [SecondKey].
-func (l *Ledger) claimID(c *Call) (last Record, isNew bool, _ error) {
+// id. The record of another workflow's delivery moves to its [codec.SecondKey].
+func (l *Ledger) claimID(c *Call) (last record.Record, isNew bool, _ error) {
 	last = l.load(c.Message)
 	switch {
-	case last.Stage() == StageNew:
+	case last.Stage() == record.StageNew:
 		return last, true, nil
-	case last.Workflow == RunEntry:
-		return Record{}, false, errIDOfRun
-	case last.Delivered && last.Workflow != c.Workflow:
-		return Record{DoneBy: last.completedBy()}, false, l.moveToSecondKey(new(last))
-	case last.isParcel():
-		return Record{DoneBy: last.completedBy()}, false, nil
-	case last.Workflow == UsersEntry, delivery.Differ(c.Stamp, last.Stamp):
-		return Record{}, false, nil
+	case last.Kind == record.Run, last.Kind == record.Note:
+		return record.Record{}, false, errIDOfRun
+	case last.Kind == record.Delivery && last.Workflow != c.Workflow:
+		return record.Record{DoneBy: last.CompletedBy()}, false, l.moveToSecondKey(new(last))
+	case last.Kind == record.Parcel:
+		return record.Record{DoneBy: last.CompletedBy()}, false, nil
+	case last.Kind == record.UsersEntry, delivery.Differ(c.Stamp, last.Stamp):
+		return record.Record{}, false, nil
 	}
 
-	if last.Delivered { // The record ceases to be that of a delivery, and so does the advice about it.
-		l.loose.remove(&last)
-		l.doubts.update(&Record{Key: last.Key}, 0)
-	}
+	l.index.remove(last.Key)
 	return last, false, nil
 }
 
 // moveToSecondKey frees the key of a delivery's record for a reported message of another workflow.
-func (l *Ledger) moveToSecondKey(r *Record) error {
+func (l *Ledger) moveToSecondKey(r *record.Record) error {
 	key := r.Key
-	second := SecondKey(r.Workflow, key)
-	if r.ID() != key || new(l.load(second)).Stage() != StageNew {
+	second := codec.SecondKey(r.Workflow, key)
+	if r.ID != key || new(l.load(second)).Stage() != record.StageNew {
 		return errKeysTaken
 	}
 
@@ -182,7 +188,7 @@ func (l *Ledger) moveToSecondKey(r *Record) error {
 	}
 
 	r.Key = second
-	r.Tidied = r.Stage() == StageDone
+	r.Tidied = r.Stage() == record.StageDone
 	if err := l.store.Save(r); err != nil {
 		r.Key = key
 		return err
@@ -192,34 +198,37 @@ func (l *Ledger) moveToSecondKey(r *Record) error {
 		delete(l.reservations, key)
 		l.reservations[second] = held
 	}
+	l.index.remove(key)
+	l.Reindex(second)
 	return nil
 }
 
 // reserveReport begins the attempt that follows the record last, and returns its reservation.
-func reserveReport(last *Record, c *Call, term uint64) *reservation {
+func reserveReport(last *record.Record, c *Call, term uint64) *reservation {
 	p := &reporting{repeated: last.AllRepeated(), isInherited: last.Stage().IsInFlight()}
 	r := &reservation{report: p, term: term, onInterrupt: c.Interrupt}
-	r.Record = Record{Key: c.Message, Workflow: c.Workflow, Step: c.Workflow, Report: &p.Report, AsReport: true}
+	r.Record = record.Record{Kind: record.Reported, Key: c.Message, Workflow: c.Workflow, Step: c.Workflow, Report: &p.Report}
+	r.ID = codec.IDIn(r.Key, r.Workflow, "")
 	r.Attempts = last.Attempts + 1
-	r.Error = last.Error
+	r.Failure = last.Failure
 	r.Stamp = cmp.Or(c.Stamp, last.Stamp)
 	r.Diverged = last.Diverged
 	r.BeganAt = time.Now()
-	r.markAttempt(attemptBegun)
-	r.moveTo(StageActive, onDelivery)
+	r.MarkAttempt(record.AttemptBegun)
+	r.MoveTo(record.StageActive, record.OnDelivery)
 
 	if c.Redelivers || (p.isInherited && last.Source != "") {
-		r.Source = Repeats
+		r.Source = record.Repeats
 	}
-	if last.Stage() != StageNew {
+	if last.Stage() != record.StageNew {
 		p.inherit(last, c.Workflow)
-		r.story = new(last.Story())
-		r.story.beginAttempt(r.Attempts)
+		r.story = new(codec.StoryOf(last))
+		r.story.BeginAttempt(r.Attempts)
 		r.storeStory()
 	}
 
-	doneBy := last.completedBy()
-	r.DoneBy = withoutName(doneBy, c.Workflow)
+	doneBy := last.CompletedBy()
+	r.DoneBy = record.WithoutName(doneBy, c.Workflow)
 	p.Redone = p.Redone || len(r.DoneBy) < len(doneBy)
 	if c.Mode == Once {
 		p.Once = true
@@ -232,7 +241,7 @@ func reserveReport(last *Record, c *Call, term uint64) *reservation {
 }
 
 // inherit takes over what the earlier attempts of a message have left in its record, for an attempt of this workflow.
-func (p *reporting) inherit(last *Record, workflow string) {
+func (p *reporting) inherit(last *record.Record, workflow string) {
 	if last.Report != nil {
 		p.Report = *last.Report
 		p.Steps = nil
@@ -242,8 +251,8 @@ func (p *reporting) inherit(last *Record, workflow string) {
 		p.sent = append(p.sent, parcel{id: id})
 	}
 
-	p.past = trimCalls(trimCalls(last.calls(), true), false)
-	if other := cmp.Or(p.DoubtOf, last.Workflow); other != workflow && IsUnsettled(p.past) {
+	p.past = record.TrimCalls(record.TrimCalls(last.Calls(), true), false)
+	if other := cmp.Or(p.DoubtOf, last.Workflow); other != workflow && record.IsUnsettled(p.past) {
 		p.doubtOf = other
 	}
 }
@@ -285,7 +294,7 @@ func (s *Session) applyInReport(r *reservation, c *Call) (Answer, error) {
 	case OpPublish:
 		return s.publish(r, c)
 	case OpStep:
-		r.beginRun(run{Step: Step{Name: Cut(c.Step, MaxReported), Kind: string(c.Mode), run: c.Run}})
+		r.beginRun(run{Step: record.Step{Name: record.Cut(c.Step, MaxReported), Kind: string(c.Mode), Run: c.Run}})
 	case OpStepEnd, OpPublishEnd:
 		l.endRuns(r, c)
 	case OpEnd:
@@ -312,14 +321,17 @@ func (l *Ledger) endReport(r *reservation, c *Call) (a Answer, _ error) {
 	} else {
 		l.failReport(r, c)
 	}
-	if r.Stage() == StageCancelled {
+	if r.Stage() == record.StageCancelled {
 		a.State = Cancelled
 	}
 	if !r.Stage().IsInFlight() {
-		r.markAttempt(attemptEnded)
+		r.MarkAttempt(record.AttemptEnded)
 	}
 
 	err := l.save(r)
+	if err == nil && p.Stranded {
+		l.index.update(&r.Record, 0)
+	}
 	if !mayBePublished || c.Mode == Interrupted {
 		return a, nil // Without the write, the message is at worst processed again.
 	}
@@ -342,14 +354,14 @@ func (l *Ledger) completeReport(r *reservation) {
 		l.endParcel(r.Key, open.parcel, parcelAbandoned)
 	}
 
-	var doubts []Step
+	var doubts []record.Step
 	if p.doubtOf != "" && !slices.Contains(r.DoneBy, p.doubtOf) {
-		doubts = slices.DeleteFunc(slices.Clone(p.past), func(s Step) bool {
-			retry := Step{Name: s.Name, Kind: producer, Outcome: Completed, Attempt: r.Attempts}
-			return s.Attempt == r.Attempts || s.Outcome == Completed || slices.Contains(p.past, retry)
+		doubts = slices.DeleteFunc(slices.Clone(p.past), func(s record.Step) bool {
+			retry := record.Step{Name: s.Name, Kind: record.Producer, Outcome: record.Completed, Attempt: r.Attempts}
+			return s.Attempt == r.Attempts || s.Outcome == record.Completed || slices.Contains(p.past, retry)
 		})
 	}
-	l.EndParcels(r.Key, p.Parcels, len(doubts) == 0)
+	l.endParcels(r.Key, p.Parcels, len(doubts) == 0)
 
 	p.repeated = r.Repeated
 	p.past = doubts
@@ -357,8 +369,8 @@ func (l *Ledger) completeReport(r *reservation) {
 	p.sent = nil
 	p.Redone = false
 	p.Stranded = false
-	r.Error = ""
-	r.moveTo(StageDone, onSuccess)
+	r.Failure = record.Failure{}
+	r.MoveTo(record.StageDone, record.OnSuccess)
 	l.promiseAtEnd(r)
 }
 
@@ -367,17 +379,17 @@ func (l *Ledger) completeReport(r *reservation) {
 func (l *Ledger) failReport(r *reservation, end *Call) {
 	p := r.report
 	r.current()
-	r.Error = failureOf(end)
+	r.Failure = failureOf(end)
 	r.noteAttemptFailed()
 
 	isStopping := l.stopsWorkload != nil && l.stopsWorkload()
 	wasResumeRefused := p.isInherited && p.wasRefused
 	isInterrupted := end.Mode == Interrupted || isStopping || wasResumeRefused
-	if r.Stage() == StageActive {
+	if r.Stage() == record.StageActive {
 		if isInterrupted {
 			return
 		}
-		r.moveTo(StageFailed, onBareError)
+		r.MoveTo(record.StageFailed, record.OnBareError)
 		p.Stranded = (p.Stranded || p.isInherited) && r.Source == ""
 	}
 
@@ -387,12 +399,12 @@ func (l *Ledger) failReport(r *reservation, end *Call) {
 	r.setFailedStep()
 
 	p.running = slices.DeleteFunc(p.running, func(open run) bool { return !open.isProducer() })
-	l.EndParcels(r.Key, p.Parcels, false)
+	l.endParcels(r.Key, p.Parcels, false)
 }
 
-// failureOf returns the text to store for a call that reports a failure.
-func failureOf(end *Call) string {
-	return cmp.Or(Cut(end.Error, maxReportedError), "failed, without a reason given")
+// failureOf returns the failure that a call reports.
+func failureOf(end *Call) record.Failure {
+	return codec.FailureOf(cmp.Or(record.Cut(end.Error, maxReportedError), "failed, without a reason given"))
 }
 
 // commitAll carries out OpCommit.

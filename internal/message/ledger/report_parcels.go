@@ -1,6 +1,11 @@
 package ledger
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+)
 
 // A parcel is something that a producer publishes under an id of its own. Its message lists that id. If the program
 // asks for it, the id also gets a record, by which a later attempt can skip the parcel. The store does not count that
@@ -16,13 +21,10 @@ const (
 // parcel names a parcel and the producer that has begun to send it. That is empty for an earlier attempt.
 type parcel struct{ id, producer string }
 
-// parcelKey returns the key of a parcel whose id is the key of a message or of a user's entry.
-func parcelKey(id string) string { return SecondKey("parcel", id) }
-
 // noteSent adds a parcel whose producer has ended to the last ones.
 func (p *reporting) noteSent(sent parcel) {
 	p.sent = slices.DeleteFunc(p.sent, func(other parcel) bool { return other == sent })
-	p.sent = append(p.sent[max(0, len(p.sent)+1-MaxListed):], sent)
+	p.sent = append(p.sent[max(0, len(p.sent)+1-record.MaxListed):], sent)
 }
 
 // listParcels sets p.Parcels to the last ids that producers have begun to send.
@@ -30,7 +32,7 @@ func (p *reporting) listParcels() {
 	p.Parcels = nil
 	var isListed map[string]bool
 	add := func(id string) {
-		if id == "" || len(p.Parcels) == MaxListed || isListed[id] {
+		if id == "" || len(p.Parcels) == record.MaxListed || isListed[id] {
 			return
 		}
 		if isListed == nil {
@@ -51,29 +53,29 @@ func (p *reporting) listParcels() {
 
 // findParcel returns the record of a parcel, which has StageNew if there is none. It may also return a message with
 // this id that is done, or whatever else has taken both keys.
-func (l *Ledger) findParcel(id string) Record {
+func (l *Ledger) findParcel(id string) record.Record {
 	r := l.load(id)
-	if r.Stage() == StageNew || r.Stage() == StageDone || r.isParcel() {
+	if r.Stage() == record.StageNew || r.Stage() == record.StageDone || r.Kind == record.Parcel {
 		return r
 	}
-	return l.load(parcelKey(id))
+	return l.load(codec.ParcelKey(id))
 }
 
 // beginParcel writes the record of the parcel that a call of the message "of" begins to send, unless it is done. It
 // returns the record that it has replaced, or nil if it has written none.
-func (l *Ledger) beginParcel(of string, call *run) (before *Record) {
+func (l *Ledger) beginParcel(of string, call *run) (before *record.Record) {
 	if call.parcel == "" {
 		return nil
 	}
 	last := l.findParcel(call.parcel)
-	if last.Stage() == StageDone || (last.Stage() != StageNew && !last.isParcel()) {
+	if last.Stage() == record.StageDone || (last.Stage() != record.StageNew && last.Kind != record.Parcel) {
 		return nil
 	}
 
-	r := NewRecord(last.Key, "", StageActive)
+	r := record.New(record.Parcel, last.Key, "", record.StageActive)
 	r.Step = call.Name
 	r.Attempts = last.Attempts + 1
-	r.Report = &Report{PartOf: of, Steps: []Step{{Name: call.Name, Kind: producer, Attempt: r.Attempts}}}
+	r.Report = &record.Report{PartOf: of, Steps: []record.Step{{Name: call.Name, Kind: record.Producer, Attempt: r.Attempts}}}
 	l.saveParcel(&r)
 	return &last
 }
@@ -86,36 +88,36 @@ func (l *Ledger) withdrawParcel(of string, call *run) {
 
 	r := l.findParcel(call.parcel)
 	switch {
-	case !r.isOpenParcelOf(of):
-	case call.parcelBefore.Stage() != StageNew:
+	case !isOpenParcelOf(&r, of):
+	case call.parcelBefore.Stage() != record.StageNew:
 		l.saveParcel(call.parcelBefore)
 	default:
-		r.Report = &Report{PartOf: of}
+		r.Report = &record.Report{PartOf: of}
 		l.finishParcel(&r, parcelRefused)
 	}
 }
 
-func (r *Record) isOpenParcelOf(message string) bool {
-	return r.isParcel() && r.Report.PartOf == message && r.Stage() == StageActive
+func isOpenParcelOf(r *record.Record, message string) bool {
+	return r.Kind == record.Parcel && r.Report.PartOf == message && r.Stage() == record.StageActive
 }
 
 // settleParcel gives a parcel the outcome of its producer, even if the parcel's message has ended meanwhile.
 func (l *Ledger) settleParcel(id string, end *Call) {
 	r := l.findParcel(id)
 	switch {
-	case !r.isParcel() || !r.Stage().IsPending():
+	case r.Kind != record.Parcel || !r.Stage().IsPending():
 	case end.Mode == Completed:
 		l.finishParcel(&r, "")
 	case end.Mode == Failed:
-		l.finishParcel(&r, failureOf(end))
+		l.finishParcel(&r, failureOf(end).Error)
 	}
 }
 
-// EndParcels ends those parcels of the message "of" that have no outcome yet, as done or as failed. The caller holds
+// endParcels ends those parcels of the message "of" that have no outcome yet, as done or as failed. The caller holds
 // the store's lock.
-func (l *Ledger) EndParcels(of string, ids []string, isDone bool) {
+func (l *Ledger) endParcels(of string, ids []string, IsDone bool) {
 	failure := parcelAbandoned
-	if isDone {
+	if IsDone {
 		failure = ""
 	}
 	for _, id := range ids {
@@ -123,46 +125,45 @@ func (l *Ledger) EndParcels(of string, ids []string, isDone bool) {
 	}
 }
 
-// endParcel is like EndParcels for one id, which may be empty. The parcel is done if failure is empty.
+// endParcel is like endParcels for one id, which may be empty. The parcel is done if failure is empty.
 func (l *Ledger) endParcel(of, id, failure string) {
 	if id == "" {
 		return
 	}
-	if r := l.findParcel(id); r.isOpenParcelOf(of) {
+	if r := l.findParcel(id); isOpenParcelOf(&r, of) {
 		l.finishParcel(&r, failure)
 	}
 }
 
 // endInheritedParcels ends the parcels that reported attempts have left, if their message is no longer in flight. They
 // fail if another workflow has left a publish in doubt, because no later one can know its outcome.
-func (l *Ledger) endInheritedParcels(r *Record) {
+func (l *Ledger) endInheritedParcels(r *record.Record) {
 	if r.Report == nil || (r.Stage().IsInFlight() && r.Report.DoubtOf == "") {
 		return
 	}
 
-	l.EndParcels(r.ID(), r.Report.Parcels, r.Stage() == StageDone && r.Report.DoubtOf == "")
-	if r.Stage() == StageDone {
+	l.endParcels(r.ID, r.Report.Parcels, r.Stage() == record.StageDone && r.Report.DoubtOf == "")
+	if r.Stage() == record.StageDone {
 		r.Report.Parcels = nil
 	}
 }
 
 // finishParcel saves a parcel as failed with this error, or as done if that is empty.
-func (l *Ledger) finishParcel(r *Record, failure string) {
-	r.Error = failure
-	r.moveTo(StageActive, onDelivery) // The outcome of a producer may follow the failure of its message.
+func (l *Ledger) finishParcel(r *record.Record, failure string) {
+	r.Failure = codec.FailureOf(failure)
+	r.MoveTo(record.StageActive, record.OnDelivery) // The outcome of a producer may follow the failure of its message.
 	if failure != "" {
-		r.moveTo(StageFailed, onBareError)
+		r.MoveTo(record.StageFailed, record.OnBareError)
 	} else {
-		r.moveTo(StageDone, onSuccess)
-		r.Report = &Report{PartOf: r.Report.PartOf}
+		r.MoveTo(record.StageDone, record.OnSuccess)
+		r.Report = &record.Report{PartOf: r.Report.PartOf}
 		// A done record without a workflow counts as done for all, so Once would refuse the parcel at its receiver.
 		r.Workflow = r.Step
 	}
 	l.saveParcel(r)
 }
 
-func (l *Ledger) saveParcel(r *Record) {
-	r.AsReport = true
+func (l *Ledger) saveParcel(r *record.Record) {
 	_ = l.store.Save(r) // The message still lists the parcel.
 }
 
@@ -173,9 +174,9 @@ func (l *Ledger) Seen(id string) bool {
 	defer l.store.Unlock()
 
 	r := l.load(id)
-	if r.Workflow == UsersEntry || (r.Stage() != StageDone && !r.Stage().IsInFlight()) {
-		r = l.load(parcelKey(id))
-		return r.isParcel() && r.Stage() == StageDone
+	if r.Kind == record.UsersEntry || (r.Stage() != record.StageDone && !r.Stage().IsInFlight()) {
+		r = l.load(codec.ParcelKey(id))
+		return r.Kind == record.Parcel && r.Stage() == record.StageDone
 	}
-	return r.Stage() == StageDone
+	return r.Stage() == record.StageDone
 }

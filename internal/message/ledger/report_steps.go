@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // This file records the steps of a reported message. What a running producer adds to the record is derived at each
@@ -11,17 +12,17 @@ import (
 
 // run is a step of a reported message that is in progress.
 type run struct {
-	Step
+	record.Step
 	digest, parcel string
 	// isRepeat says that the step is a producer that may publish something a second time.
 	isRepeat bool
 	// furtherStarts counts the repetitions of a producer's start, apart from those that could not be committed.
 	furtherStarts int
 	// parcelBefore is the record of the parcel before the step has written it, or nil if it has written none.
-	parcelBefore *Record
+	parcelBefore *record.Record
 }
 
-func (s run) isProducer() bool { return s.Kind == producer }
+func (s run) isProducer() bool { return s.Kind == record.Producer }
 
 // publish carries out OpPublish. The caller holds the store's lock.
 func (s *Session) publish(r *reservation, c *Call) (Answer, error) {
@@ -53,7 +54,7 @@ func (s *Session) publish(r *reservation, c *Call) (Answer, error) {
 		return Answer{State: Full}, nil
 	}
 
-	call := run{Step: Step{Name: c.Step, Kind: producer, run: c.Run}, digest: Cut(c.Fingerprint, delivery.MaxStamp)}
+	call := run{Step: record.Step{Name: c.Step, Kind: record.Producer, Run: c.Run}, digest: record.Cut(c.Fingerprint, delivery.MaxStamp)}
 	if c.Parcel != r.Key {
 		call.parcel = c.Parcel
 	}
@@ -87,7 +88,7 @@ func (r *reservation) indexOfStart(c *Call) int {
 	anyParcel := c.Parcel == "" || c.Parcel == r.Key
 	return slices.IndexFunc(r.report.running, func(open run) bool {
 		hasParcel := anyParcel || open.parcel == c.Parcel
-		return open.run == c.Run && open.isProducer() && hasParcel
+		return open.Run == c.Run && open.isProducer() && hasParcel
 	})
 }
 
@@ -134,7 +135,7 @@ func (r *reservation) beginRun(s run) {
 	s.isRepeat = s.isProducer() && r.isRepeat(&s)
 	r.report.running = append(r.report.running, s)
 	r.Step = s.Name
-	r.noteBegin(Act{Name: s.Name, IsStep: true, Repeated: s.isRepeat})
+	r.noteBegin(record.Act{Name: s.Name, IsStep: true, Repeated: s.isRepeat})
 }
 
 // isRepeat reports whether a call that begins may publish something a second time. The calls of one attempt publish
@@ -146,8 +147,8 @@ func (r *reservation) isRepeat(call *run) bool {
 		return true
 	}
 
-	ranBefore := func(s Step) bool { return s.Name == call.Name && s.Attempt < call.Attempt }
-	hasFailed := func(s Step) bool { return s.Name == call.Name && s.Outcome == Failed }
+	ranBefore := func(s record.Step) bool { return s.Name == call.Name && s.Attempt < call.Attempt }
+	hasFailed := func(s record.Step) bool { return s.Name == call.Name && s.Outcome == record.Failed }
 	hasParcel := func(open run) bool { return open.parcel != "" }
 	if call.parcel == "" || (len(p.sent) == 0 && !slices.ContainsFunc(p.running, hasParcel)) {
 		return slices.ContainsFunc(p.past, ranBefore) || slices.ContainsFunc(p.past, hasFailed)
@@ -164,7 +165,7 @@ func (r *reservation) isRepeat(call *run) bool {
 // endRuns carries out OpStepEnd or OpPublishEnd. A producer may have begun several parcels under one Call.Run.
 func (l *Ledger) endRuns(r *reservation, c *Call) {
 	for i := 0; i < len(r.report.running); {
-		if r.report.running[i].run == c.Run {
+		if r.report.running[i].Run == c.Run {
 			l.endRun(r, i, c)
 		} else {
 			i++
@@ -188,11 +189,12 @@ func (l *Ledger) endRun(r *reservation, i int, c *Call) {
 		l.withdrawParcel(r.Key, &ended)
 		return
 	case c.Mode == Completed && ended.digest != "":
-		p.Digests = WithName(p.Digests, ended.digest, MaxListed)
+		p.Digests = record.WithName(p.Digests, ended.digest, record.MaxListed)
 	}
 
-	p.past = append(p.past, Step{Name: ended.Name, Kind: producer, Outcome: c.Mode, Attempt: ended.Attempt})
-	p.past = trimCalls(p.past, false)
+	outcome := record.Outcome(c.Mode)
+	p.past = append(p.past, record.Step{Name: ended.Name, Kind: record.Producer, Outcome: outcome, Attempt: ended.Attempt})
+	p.past = record.TrimCalls(p.past, false)
 	p.repeated = ended.addIfRepeat(p.repeated)
 	if ended.parcel != "" {
 		p.noteSent(parcel{ended.parcel, ended.Name})
@@ -215,10 +217,10 @@ func (r *reservation) noteRunEnd(s *run, end *Call) {
 
 	if outcome == Failed {
 		r.current() // A first attempt has no history so far, and infers it from the record.
-		r.Error = failureOf(end)
+		r.Failure = failureOf(end)
 		r.noteFailure(s.Name, r.Error)
 	}
-	r.noteEnd(Act{Name: s.Name, IsStep: true}, outcome, end.Error)
+	r.noteEnd(record.Act{Name: s.Name, IsStep: true}, outcome, end.Error)
 }
 
 // addIfRepeat returns names with the step's producer, if the step is a repeat.
@@ -226,11 +228,11 @@ func (s *run) addIfRepeat(names []string) []string {
 	if !s.isRepeat || slices.Contains(names, s.Name) {
 		return names
 	}
-	return WithName(names, s.Name, maxRepeated)
+	return record.WithName(names, s.Name, record.MaxRepeated)
 }
 
 // update derives the lists of the record r from the steps that have ended and those that are running.
-func (p *reporting) update(r *Record) {
+func (p *reporting) update(r *record.Record) {
 	p.listSteps()
 	p.listParcels()
 
@@ -240,7 +242,7 @@ func (p *reporting) update(r *Record) {
 	}
 
 	p.DoubtOf = ""
-	if p.doubtOf != "" && IsUnsettled(p.Steps) {
+	if p.doubtOf != "" && record.IsUnsettled(p.Steps) {
 		p.DoubtOf = p.doubtOf
 	}
 }
@@ -252,16 +254,16 @@ func (p *reporting) listSteps() {
 	isCrowded := len(p.past)+len(p.running) > maxCalls
 	for i := range p.running {
 		s := p.running[i].Step
-		s.run = ""
+		s.Run = ""
 		if !isCrowded || !slices.Contains(p.Steps[len(p.past):], s) {
 			p.Steps = append(p.Steps, s)
 		}
 	}
 
-	for len(p.Steps) > MaxListed {
-		i := slices.IndexFunc(p.Steps, func(s Step) bool { return s.Kind != producer })
+	for len(p.Steps) > record.MaxListed {
+		i := slices.IndexFunc(p.Steps, func(s record.Step) bool { return s.Kind != record.Producer })
 		if i < 0 {
-			i = max(0, slices.IndexFunc(p.Steps, func(s Step) bool { return s.Outcome == Completed }))
+			i = max(0, slices.IndexFunc(p.Steps, func(s record.Step) bool { return s.Outcome == record.Completed }))
 		}
 		p.Steps = slices.Delete(p.Steps, i, i+1)
 	}

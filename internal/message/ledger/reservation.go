@@ -6,11 +6,13 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // reservation is a delivery in progress, with the present state of its record.
 type reservation struct {
-	Record
+	record.Record
 	// report is nil unless the message is reported.
 	report *reporting
 
@@ -21,20 +23,16 @@ type reservation struct {
 	saveErr     error // why the last save has failed
 
 	index       map[effectName]int // the position of each effect in Record.Effects; nil while there are few
-	running     []Effect           // the effects in progress, as they were before they began
+	running     []record.Effect    // the effects in progress, as they were before they began
 	resultBytes int                // the size of all results, in bytes
 	followed    bool               // whether Effect.Followed is set for all permanent errors so far
 	failures    []stepFailure      // the last failures of this attempt
 
-	// checkpoints has the progress of each call of profiler.Each.
-	checkpoints []*Checkpoint
-	// changed lists the checkpoints whose entries among the effects are out of date.
-	changed []*Checkpoint
+	// checkpoints is like Record.Checkpoints, but also has the calls of profiler.Each that have not begun a part.
+	checkpoints []*record.Checkpoint
 	// maxFailures is Call.Attempts.
 	maxFailures uint32
 
-	// marks counts the entries of Effects that only store the decision for an undo.
-	marks int
 	// unreached contains the effects that earlier deliveries have left without an outcome, and that this one has not
 	// run.
 	unreached map[effectName]bool
@@ -45,11 +43,11 @@ type reservation struct {
 	// cancelledAt is when an operator has cancelled the message during this delivery, in ms since 1970, or 0.
 	cancelledAt int64
 	// failedInner is the last inner delivery of this attempt that has returned a permanent error.
-	failedInner Inner
+	failedInner record.Inner
 	// hasInnerAside says that an inner delivery of this attempt is set aside.
 	hasInnerAside bool
 	// unfinishedInner lists the inner deliveries of this attempt that have left their messages unfinished.
-	unfinishedInner []Inner
+	unfinishedInner []record.Inner
 	// skipsIncomplete says that an effect of an earlier attempt has completed without an inner message.
 	skipsIncomplete bool
 
@@ -57,17 +55,17 @@ type reservation struct {
 	deposed *deposedWork
 
 	// story is the history of the attempts. It is nil as long as the record itself fully describes the first attempt.
-	story *Story
+	story *record.Story
 	// earlierProducers names the producers that earlier attempts have called.
 	earlierProducers []string
 }
 
 type effectName struct{ name, id string }
 
-func (n effectName) matches(e Effect) bool { return e.ID == n.id && e.Name == n.name }
+func (n effectName) matches(e record.Effect) bool { return e.ID == n.id && e.Name == n.name }
 
 // indexOf returns the index of an effect in a list, or -1. Unlike slices.IndexFunc, it copies no element.
-func indexOf(list []Effect, n effectName) int {
+func indexOf(list []record.Effect, n effectName) int {
 	for i := range list {
 		if list[i].ID == n.id && list[i].Name == n.name {
 			return i
@@ -80,7 +78,7 @@ type stepFailure struct{ step, text string }
 
 // noteFailure remembers why an effect or a step has failed.
 func (r *reservation) noteFailure(step, text string) {
-	r.failures = append(r.failures[max(0, len(r.failures)+1-maxSteps):], stepFailure{step, Cut(text, MaxError/2)})
+	r.failures = append(r.failures[max(0, len(r.failures)+1-maxSteps):], stepFailure{step, record.Cut(text, MaxError/2)})
 }
 
 // setFailedStep sets r.Step to the effect or step that has made the handler fail. That is the first one whose error
@@ -93,14 +91,17 @@ func (r *reservation) setFailedStep() {
 	}
 }
 
+// maxSteps limits the steps other than effects that a record lists.
+const maxSteps = 100
+
 // fewEffects is the number of effects up to which a search is faster than an index.
 const fewEffects = 8
 
 // reserve begins the next attempt of a message, and returns its reservation. It counts what earlier attempts have left
 // in the record. The caller sets the stage, and saves the record.
-func reserve(rec Record, c *Call, term uint64) *reservation {
+func reserve(rec record.Record, c *Call, term uint64) *reservation {
 	r := &reservation{Record: rec, term: term, remember: c.Remember, grace: c.Grace, onInterrupt: c.Interrupt}
-	r.checkpoints = r.Checkpoints()
+	r.checkpoints = slices.Clone(r.Checkpoints)
 	r.maxFailures = c.Attempts
 	r.isResumed = c.Mode == Resume
 	r.noteAttempt()
@@ -109,21 +110,21 @@ func reserve(rec Record, c *Call, term uint64) *reservation {
 	r.Silent = false
 	r.RefusedInner = nil
 
-	r.skipsIncomplete = r.hasIncompleteEffect()
+	r.skipsIncomplete = r.HasIncompleteEffect()
 	if !r.skipsIncomplete {
-		r.FailedInner = Inner{}
+		r.FailedInner = record.Inner{}
 	}
 
 	if r.Open {
 		r.Crashes++
 	}
 	if c.Mode != Resume {
-		r.Source = c.Mode
+		r.Source = record.Source(c.Mode)
 		r.Stamp = c.Stamp
 	}
 
-	r.markAttempt(attemptBegun)
-	r.Delivered = true
+	r.MarkAttempt(record.AttemptBegun)
+	r.Kind = record.Delivery
 	r.Steps = nil
 	r.Step = cmp.Or(r.Step, r.Workflow)
 	r.Fingerprint = cmp.Or(c.Fingerprint, r.Fingerprint)
@@ -135,15 +136,13 @@ func reserve(rec Record, c *Call, term uint64) *reservation {
 		r.unreached = map[effectName]bool{}
 	}
 	for i := range r.Effects {
-		if e := &r.Effects[i]; e.IsMark() {
-			r.marks++
-		} else if !e.isSettled() {
+		if e := &r.Effects[i]; !e.IsSettled() {
 			r.unreached[effectName{e.Name, e.ID}] = true
-		} else if !e.IsCheckpoint() {
+		} else {
 			r.resultBytes += len(e.Result)
 		}
 	}
-	for _, undo := range r.Undos() {
+	for _, undo := range r.UndoEffects() {
 		r.resultBytes -= len(undo.Result) // undos do not count towards the limit of results
 	}
 	return r
@@ -180,19 +179,16 @@ func (r *reservation) beginEffect(c *Call) (state AnswerState) {
 	switch {
 	case i >= 0 && indexOf(r.running, n) >= 0:
 		return Busy
-	case i >= 0 && r.Effects[i].State == EffectPermanent && r.isUndo(n): // it was a plain effect when it failed
-		r.Effects[i].State = EffectFailed
+	case i >= 0 && r.Effects[i].State == record.EffectPermanent && r.IsUndo(n.name, n.id): // it was a plain effect when it failed
+		r.Effects[i].State = record.EffectFailed
 		r.Effects[i].Result = nil
-	case i >= 0 && r.Effects[i].isSettled():
+	case i >= 0 && r.Effects[i].IsSettled():
 		return AnswerCompleted
 	case i < 0 && !r.hasRoomFor(n) && !r.hasReserveFor(n):
 		return Full
 	case i < 0:
 		i = len(r.Effects)
-		r.Effects = append(r.Effects, Effect{Name: c.Effect, ID: c.EffectID})
-		if IsMark(c.Effect, c.EffectID) {
-			r.marks++
-		}
+		r.Effects = append(r.Effects, record.Effect{Name: c.Effect, ID: c.EffectID, Order: r.NextOrder()})
 	}
 
 	e := &r.Effects[i]
@@ -205,24 +201,25 @@ func (r *reservation) beginEffect(c *Call) (state AnswerState) {
 	}
 
 	e.Tries++
-	e.State = EffectBegun
+	e.State = record.EffectBegun
 	e.Nested = c.Mode == Nested
-	if !e.IsMark() {
-		r.Step = c.Effect
-	}
-	r.noteBegin(actOf(e))
+	r.Step = c.Effect
+	r.noteBegin(record.ActOf(e))
+	r.flagFollowed(c.EffectID)
+	return ""
+}
 
-	// If an effect has failed permanently before this one, the handler has now relied on that failure. The flag keeps
-	// an operator's retry from running the failed effect again.
+// flagFollowed is called when an undo, or the effect with this id, begins. If an effect has failed permanently before,
+// the handler has now relied on that failure. The flag keeps an operator's retry from running the failed effect again.
+func (r *reservation) flagFollowed(id string) {
 	if len(r.checkpoints) > 0 {
-		r.flagFollowedAmongParts(c.EffectID)
+		r.flagFollowedAmongParts(id)
 	} else if !r.followed {
 		for i := range r.Effects {
-			r.Effects[i].Followed = r.Effects[i].State == EffectPermanent
+			r.Effects[i].Followed = r.Effects[i].State == record.EffectPermanent
 		}
 		r.followed = true
 	}
-	return ""
 }
 
 // endEffect records the outcome of an effect. It returns false, and changes nothing, if the effect was not running.
@@ -237,14 +234,14 @@ func (r *reservation) endEffect(c *Call) bool {
 	r.running = slices.Delete(r.running, at, at+1)
 	i := r.effectIndex(n)
 	e := &r.Effects[i]
-	r.noteEnd(actOf(e), c.Mode, c.Error)
+	r.noteEnd(record.ActOf(e), c.Mode, c.Error)
 	if c.NotCalled {
 		e.Tries = before.Tries
 	}
 
-	// settle stores the final outcome, if the result fits. Undos and their marks do not count towards MaxResults.
-	settle := func(state EffectState, result []byte) {
-		if r.isUndoOrMark(n) && len(result) <= maxMark {
+	// settle stores the final outcome, if the result fits. Undos do not count towards MaxResults.
+	settle := func(state record.EffectState, result []byte) {
+		if r.IsUndo(n.name, n.id) && len(result) <= maxUndoResult {
 			e.State = state
 			e.Result = result
 		} else if r.resultBytes+len(result) <= MaxResults { // otherwise it stays in doubt
@@ -267,18 +264,15 @@ func (r *reservation) endEffect(c *Call) bool {
 		if len(c.Result) == 0 {
 			c.Result = json.RawMessage("null")
 		}
-		settle(EffectCompleted, c.Result)
+		settle(record.EffectCompleted, c.Result)
 	case Permanent:
-		settle(EffectPermanent, []byte(cmp.Or(Cut(c.Error, MaxError), string(Failed))))
+		settle(record.EffectPermanent, []byte(cmp.Or(record.Cut(c.Error, MaxError), string(Failed))))
 		r.followed = false
 	case Failed:
-		e.State = EffectFailed
+		e.State = record.EffectFailed
 	case Withdrawn: // the effect has not run, so restore its earlier entry, or remove a new one
 		*e = before
 		if e.Tries == 0 {
-			if e.IsMark() {
-				r.marks--
-			}
 			r.Effects = slices.Delete(r.Effects, i, i+1)
 			r.index = nil
 		}
@@ -294,7 +288,7 @@ func (r *reservation) beginStep(c *Call) {
 	}
 
 	if len(r.Steps) == maxSteps {
-		i := slices.IndexFunc(r.Steps, func(s Step) bool { return s.Outcome != "" })
+		i := slices.IndexFunc(r.Steps, func(s record.Step) bool { return s.Outcome != "" })
 		if i < 0 {
 			return
 		}
@@ -304,26 +298,26 @@ func (r *reservation) beginStep(c *Call) {
 	if len(r.running) == 0 {
 		r.noteStep(c.Step, string(c.Mode))
 	}
-	r.Steps = append(r.Steps, Step{Name: c.Step, Kind: string(c.Mode), run: c.Run})
+	r.Steps = append(r.Steps, record.Step{Name: c.Step, Kind: string(c.Mode), Run: c.Run})
 }
 
 // endStep notes the end of a step that is not an effect. The step stays in r.Steps only if it is a producer or has
 // failed, and if no equal entry is there already.
 func (r *reservation) endStep(c *Call) {
-	i := slices.IndexFunc(r.Steps, func(s Step) bool { return s.run == c.Run && s.Outcome == "" })
+	i := slices.IndexFunc(r.Steps, func(s record.Step) bool { return s.Run == c.Run && s.Outcome == "" })
 	if i < 0 {
 		return
 	}
 
-	ended := Step{Name: r.Steps[i].Name, Kind: r.Steps[i].Kind, Outcome: Failed}
+	ended := record.Step{Name: r.Steps[i].Name, Kind: r.Steps[i].Kind, Outcome: record.Failed}
 	if c.Mode == Completed {
-		ended.Outcome = Completed
+		ended.Outcome = record.Completed
 	} else if len(r.running) == 0 {
 		r.noteFailure(ended.Name, c.Error)
 	}
 
 	r.noteStepEnd(ended, c.Error)
-	if (ended.Outcome == Completed && ended.Kind != producer) || slices.Contains(r.Steps, ended) {
+	if (ended.Outcome == record.Completed && ended.Kind != record.Producer) || slices.Contains(r.Steps, ended) {
 		r.Steps = slices.Delete(r.Steps, i, i+1)
 	} else {
 		r.Steps[i] = ended
@@ -332,8 +326,13 @@ func (r *reservation) endStep(c *Call) {
 
 // dropRunningSteps forgets the steps that outlive their delivery, because their ends are not reported.
 func (r *reservation) dropRunningSteps() {
-	r.Steps = slices.DeleteFunc(r.Steps, func(s Step) bool { return s.Outcome == "" })
+	r.Steps = slices.DeleteFunc(r.Steps, func(s record.Step) bool { return s.Outcome == "" })
 }
 
-// Cut returns at most n bytes of a text, as valid UTF-8.
-func Cut(text string, n int) string { return strings.ToValidUTF8(text[:min(len(text), n)], "?") }
+// current returns the record with the present steps of a reported message. Whoever stores the record calls it first.
+func (r *reservation) current() *record.Record {
+	if r.report != nil {
+		r.report.update(&r.Record)
+	}
+	return &r.Record
+}

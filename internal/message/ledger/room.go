@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // The store evicts finished records in the order of their last use, and then no longer recognises their messages as
@@ -68,7 +70,7 @@ type body struct {
 
 // makeRoom is called when a delivery has ended. If its record has a large reply body, or has failed without an effect,
 // makeRoom lists it as data that can be dropped. It then drops the oldest such data beyond the limits.
-func (l *Ledger) makeRoom(s *Session, r *Record) {
+func (l *Ledger) makeRoom(s *Session, r *record.Record) {
 	room := &l.room
 	if len(r.Reply.Body) > smallBody {
 		size := int64(len(r.Reply.Body))
@@ -77,7 +79,7 @@ func (l *Ledger) makeRoom(s *Session, r *Record) {
 		l.dropBodies(len(room.bodies))
 	}
 
-	if !r.isBareFailure() {
+	if !r.IsBareFailure() {
 		return
 	}
 
@@ -88,17 +90,10 @@ func (l *Ledger) makeRoom(s *Session, r *Record) {
 		oldest := room.failures[0]
 		room.failures[0] = bareFailure{}
 		room.failures = room.failures[1:]
-		if old := l.load(oldest.key); old.isBareFailure() && old.Attempts == oldest.attempts {
+		if old := l.load(oldest.key); old.IsBareFailure() && old.Attempts == oldest.attempts {
 			l.store.Remove(oldest.key)
 		}
 	}
-}
-
-// isBareFailure reports whether the message has failed without an effect, and may run again. Such a record is only of
-// interest to an operator.
-func (r *Record) isBareFailure() bool {
-	failed := r.Delivered && r.Stage() == StageFailed
-	return failed && !r.hasBegunWork() && len(r.DoneBy) == 0
 }
 
 // dropBodies drops up to n of the oldest bodies of replies while they exceed the store's limits. It reports whether
@@ -150,7 +145,7 @@ func (l *Ledger) searchPage() (lags bool) {
 
 	found := search.found
 	now := time.Now()
-	next := l.store.Finished(smallBody, search.next, func(r *Record) {
+	next := l.store.Finished(smallBody, search.next, func(r *record.Record) {
 		if len(r.Reply.Body) > smallBody {
 			found = append(found, earlierBody{body{r.Key, int64(len(r.Reply.Body))}, now.Add(-r.Age).UnixMilli()})
 		}

@@ -10,7 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // scene is what the commands of one rule act on.
@@ -155,10 +157,10 @@ func (s *scene) change(c command) string {
 	case "restore":
 		_, err := l.Restore(c.workflow(), c.message())
 		return describeError(err)
-	case "find-loose-ends":
-		l.FindLooseEnds(slices.Values(s.store.keys()))
-	case "find-doubts":
-		l.FindDoubts(slices.Values(s.store.keys()))
+	case "search":
+		l.Search()
+	case "settle": // settle MESSAGE [failed]
+		return describeError(l.Settle(c.message(), c.word(1) != "failed"))
 	case "acknowledge":
 		l.Acknowledge(slices.Values(s.store.keys()))
 	default:
@@ -183,11 +185,11 @@ func (s *scene) query(c command) string {
 		return fmt.Sprint(len(l.LooseEnds()))
 	case "loose-ends":
 		for _, e := range l.LooseEnds() {
-			list = append(list, e.Key+" "+e.Loose.String())
+			list = append(list, e.Key+" "+codec.LooseText(e.Loose))
 		}
 		slices.Sort(list)
 	case "doubts":
-		l.VisitDoubts(func(d ledger.Doubt) { list = append(list, d.Key) })
+		l.VisitDoubts(func(d record.Doubt) { list = append(list, d.Key) })
 		slices.Sort(list)
 	case "interrupts":
 		for len(s.interrupts) > 0 {
@@ -227,14 +229,14 @@ func (s *scene) useStore(c command) string {
 	case "evict":
 		store.evict(c.message())
 	case "hook-stores": // hook-stores KEY STATE [diverged] writes the record of another hook.
-		store.put(ledger.Record{
-			Key:      c.word(0),
-			Workflow: o["in"],
-			State:    ledger.State(slices.Index(stateNames, c.word(1))),
-			Diverged: c.word(2) == "diverged",
-			DoneBy:   strings.Fields(o["doneBy"]),
-			Journal:  ledger.Journal{Earlier: strings.Fields(o["published"])},
-		})
+		r := record.New(record.Reported, c.word(0), o["in"], stagesByState[c.word(1)])
+		r.Diverged = c.word(2) == "diverged"
+		r.DoneBy = strings.Fields(o["doneBy"])
+		r.Report = new(record.Report)
+		for name := range strings.FieldsSeq(o["published"]) {
+			r.Report.Steps = append(r.Report.Steps, record.Step{Name: name, Kind: record.Producer})
+		}
+		store.put(r)
 	case "record": // record NAME... describes these fields and methods of a stored record.
 		return describeRecord(store.Load(cmp.Or(o["of"], "o-1")), c.words)
 	case "stage":
@@ -258,22 +260,44 @@ func (s *scene) useStore(c command) string {
 }
 
 var (
-	stateNames       = []string{"new", "in-flight", "done", "failed", "cancelled"}
+	stagesByState = map[string]record.Stage{
+		"in-flight": record.StageActive, "done": record.StageDone, "failed": record.StageFailed,
+		"cancelled": record.StageCancelled,
+	}
 	effectStateNames = []string{"begun", "failed", "completed", "permanent"}
 )
 
+// stateOf returns the word by which the rules know a group of stages.
+func stateOf(stage record.Stage) string {
+	switch {
+	case stage.IsInFlight():
+		return "in-flight"
+	case stage.IsFinal():
+		return "failed"
+	}
+	return stage.String()
+}
+
 func describeList(list []string) string { return cmp.Or(strings.Join(list, ", "), "none") }
 
-func describeRecord(r ledger.Record, names []string) string {
+func describeRecord(r record.Record, names []string) string {
 	var list []string
 	for _, name := range names {
 		switch name {
 		case "State":
-			list = append(list, stateNames[r.State])
+			list = append(list, stateOf(r.Stage()))
+		case "Delivered":
+			list = append(list, fmt.Sprint(r.Kind == record.Delivery))
+		case "Loose":
+			list = append(list, cmp.Or(codec.LooseText(r.Loose), "none"))
+		case "Undos":
+			for _, undo := range r.Undos {
+				list = append(list, undo.Name)
+			}
 		case "Parts":
-			list = append(list, r.CountParts(r.Checkpoints()...).String())
+			list = append(list, r.CountParts(r.Checkpoints...).String())
 		case "OpenParts": // A part has the form NUMBER:DIGEST, and the digest 0 accepts any item.
-			for _, part := range r.Checkpoints()[0].Open {
+			for _, part := range r.Checkpoints[0].Open {
 				list = append(list, fmt.Sprint(part.Number(), ":", part.Digest()))
 			}
 		case "Reply":
@@ -293,7 +317,7 @@ func describeRecord(r ledger.Record, names []string) string {
 		case "Digests", "Parcels", "PartOf", "DoubtOf", "Once":
 			list = append(list, cmp.Or(fmt.Sprint(reflect.ValueOf(*r.Report).FieldByName(name)), "none"))
 		case "Acts":
-			for _, a := range r.Story().Attempts {
+			for _, a := range codec.StoryOf(&r).Attempts {
 				for _, act := range a.Acts {
 					text := fmt.Sprint(act.Name, "@", a.Number, " ", act.Outcome, " ", act.Error)
 					list = append(list, strings.TrimSpace(text))
@@ -315,7 +339,7 @@ func describeRecord(r ledger.Record, names []string) string {
 }
 
 // describeEffect returns the name of an effect, its result if that is stored, its state and its tries.
-func describeEffect(e ledger.Effect) string {
+func describeEffect(e record.Effect) string {
 	name := strings.TrimSuffix(describeResult(ledger.Result{Name: e.Name, ID: e.ID, Value: e.Result}), "=")
 	return fmt.Sprint(name, " ", effectStateNames[e.State], " ", e.Tries)
 }

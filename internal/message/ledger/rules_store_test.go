@@ -9,7 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // tableStore is the store of the tables. Unlike that of package memory, it has an archive and pages.
@@ -20,58 +22,48 @@ type tableStore struct {
 	// state is "sound", "full", "full-in-flight", "small", "without-lease", "without-quorum" or "warning".
 	state    string
 	limits   ledger.Limits
-	archived []ledger.Record
+	archived []record.Record
 	promises []string
 
 	writes, commits, pages int
 }
 
+// storedRecord is a record as the cache has it.
 type storedRecord struct {
-	ledger.Record
-	journal []byte
-	at      time.Time
+	value []byte
+	saved record.Record // has the fields that are not stored
+	at    time.Time
 }
 
 var errFull = errors.New("full")
 
-func (s *tableStore) Load(key string) ledger.Record {
-	r, ok := s.records[key]
+func (s *tableStore) Load(key string) record.Record {
+	stored, ok := s.records[key]
 	if !ok {
-		return ledger.Record{Key: key}
+		return record.Record{Key: key}
 	}
-	r.Journal, r.Age = must(ledger.ParseJournal(r.journal)), time.Since(r.at)
-	r.Report = cloneReport(r.Report)
-	return r.Record
+
+	r := codec.Load(key, stored.value)
+	r.Diverged = stored.saved.Diverged
+	r.Steps = stored.saved.Steps
+	r.KeepsAge = stored.saved.KeepsAge
+	r.Age = time.Since(stored.at)
+	return r
 }
 
-func (s *tableStore) Save(r *ledger.Record) error {
-	if s.state == "full" || s.state == "full-in-flight" && r.State == ledger.StateInFlight {
+func (s *tableStore) Save(r *record.Record) error {
+	if s.state == "full" || (s.state == "full-in-flight" && r.Stage().IsInFlight()) {
 		return errFull
 	}
 	s.writes++
-	saved := *r
-	saved.Delivered, saved.Steps, saved.Report = !r.AsReport, slices.Clone(r.Steps), cloneReport(r.Report)
-	if r.AsReport { // Like the real store, this one keeps of the journal only what follows from the report.
-		saved.AsReport = false
-		saved.Journal = ledger.Journal{Earlier: r.Report.Producers()}
-		saved.Source, saved.Open = r.Source, r.State == ledger.StateInFlight
-	}
-	s.put(saved)
+	s.put(*r)
 	return nil
-}
-
-func cloneReport(p *ledger.Report) *ledger.Report {
-	if p != nil {
-		p = new(*p)
-		p.Steps = slices.Clone(p.Steps)
-	}
-	return p
 }
 
 // Room refuses a third reported message in flight if the store is small.
 func (s *tableStore) Room(_ string, _, others int) error {
 	for _, r := range s.records {
-		if r.State == ledger.StateInFlight {
+		if codec.StateOf(r.value) == codec.InFlight {
 			others++
 		}
 	}
@@ -81,8 +73,20 @@ func (s *tableStore) Room(_ string, _, others int) error {
 	return nil
 }
 
-func (s *tableStore) put(r ledger.Record) {
-	s.records[r.Key] = storedRecord{r, r.Journal.Append(nil), time.Now()}
+func (s *tableStore) put(r record.Record) {
+	envelope := codec.Envelope{DoneBy: r.DoneBy}
+	if loaded, ok := r.Stored.(*codec.Envelope); ok {
+		envelope = *loaded
+	}
+	envelope.SetRecord(&r, new([]byte))
+	r.Steps = slices.Clone(r.Steps)
+	s.records[r.Key] = storedRecord{must(envelope.MarshalBinary()), r, time.Now()}
+}
+
+func (s *tableStore) Suspects(bool) (keys []string, isComplete bool) {
+	s.Lock()
+	defer s.Unlock()
+	return s.keys(), true
 }
 
 func (s *tableStore) Remove(key string) { delete(s.records, key) }
@@ -106,7 +110,7 @@ func (s *tableStore) Lease() time.Duration {
 
 func (s *tableStore) keys() []string { return slices.Sorted(maps.Keys(s.records)) }
 
-func (s *tableStore) all() (all []ledger.Record) {
+func (s *tableStore) all() (all []record.Record) {
 	s.Lock()
 	defer s.Unlock()
 	for _, key := range s.keys() {
@@ -115,16 +119,16 @@ func (s *tableStore) all() (all []ledger.Record) {
 	return all
 }
 
-func (s *tableStore) InFlight(workflow string) iter.Seq[ledger.Record] {
-	return slices.Values(slices.DeleteFunc(s.all(), func(r ledger.Record) bool {
-		return r.State != ledger.StateInFlight || r.Workflow != workflow
+func (s *tableStore) InFlight(workflow string) iter.Seq[record.Record] {
+	return slices.Values(slices.DeleteFunc(s.all(), func(r record.Record) bool {
+		return !r.Stage().IsInFlight() || r.Workflow != workflow
 	}))
 }
 
 // Finished visits four records a page.
-func (s *tableStore) Finished(_ int, from string, visit func(*ledger.Record)) (next string) {
+func (s *tableStore) Finished(_ int, from string, visit func(*record.Record)) (next string) {
 	s.pages++
-	isSkipped := func(r ledger.Record) bool { return r.State == ledger.StateInFlight || r.Key < from }
+	isSkipped := func(r record.Record) bool { return r.Stage().IsInFlight() || r.Key < from }
 	for i, r := range slices.DeleteFunc(s.all(), isSkipped) {
 		if i == 4 {
 			return r.Key
@@ -151,12 +155,12 @@ func (s *tableStore) Promise(_ string, d time.Duration, ended int) error {
 	return nil
 }
 
-func (s *tableStore) Archived(id, _, _ string) []ledger.Record {
-	return slices.DeleteFunc(slices.Clone(s.archived), func(r ledger.Record) bool { return r.Key != id })
+func (s *tableStore) Archived(id, _, _ string) []record.Record {
+	return slices.DeleteFunc(slices.Clone(s.archived), func(r record.Record) bool { return r.Key != id })
 }
 
 func (s *tableStore) Unarchive(workflow, id string) error {
-	s.archived = slices.DeleteFunc(s.archived, func(r ledger.Record) bool {
+	s.archived = slices.DeleteFunc(s.archived, func(r record.Record) bool {
 		return r.Key == id && r.Workflow == workflow
 	})
 	return nil
@@ -165,11 +169,9 @@ func (s *tableStore) Unarchive(workflow, id string) error {
 // evict moves a record to the archive.
 func (s *tableStore) evict(key string) {
 	r := s.Load(key)
-	r.Key = r.ID()
+	r.Key = r.ID
 	s.archived = append(s.archived, r)
 	s.Remove(key)
 }
 
-func (s *tableStore) Peek(key string) ledger.Record { return s.Load(key) }
-
-func (s *tableStore) SaveEnd(r *ledger.Record) error { return s.Save(r) }
+func (s *tableStore) Peek(key string) record.Record { return s.Load(key) }

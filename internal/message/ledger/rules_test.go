@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // TestRules runs the tables in testdata/rules. Each paragraph states a rule, and then shows it on a new ledger:
@@ -83,7 +84,7 @@ func runRule(t *testing.T, lines []string) {
 		}
 	}
 
-	if err := ledger.CheckTransitions(); err != nil {
+	if err := record.CheckTransitions(); err != nil {
 		t.Error(err)
 	}
 }

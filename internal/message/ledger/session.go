@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // Session is the connection of one process to the ledger. When it is closed, the messages that the process was
@@ -282,22 +284,23 @@ func (s *Session) begin(c *Call) (Answer, error) {
 		return Answer{State: Busy}, nil
 	}
 
-	var replaced *Record
+	var replaced *record.Record
 	if delivery.Differ(c.Stamp, rec.Stamp) { // another message had this id
-		if err := rec.checkReplaceable(); err != nil {
+		if err := checkReplaceable(&rec); err != nil {
 			return Answer{}, l.target.Aim(err)
 		}
 		replaced = new(rec)
-		rec = Record{Key: rec.Key, Workflow: rec.Workflow}
+		rec = record.Record{Key: rec.Key, ID: c.Message, Workflow: rec.Workflow}
 	}
 
 	l.loadFromArchive(&rec, c)
 	if c.Mode != Resume && l.hasEndedUnseen(&rec, term) {
-		rec = Record{Key: rec.Key, Workflow: rec.Workflow}
+		rec = record.Record{Key: rec.Key, ID: c.Message, Workflow: rec.Workflow}
 	}
 
 	if a, refused := refusalAtBegin(&rec, c, term); refused {
-		if rec.Stage() == StageCancelled && !rec.Delivered { // an operator can retry only the records of deliveries
+		if rec.Stage() == record.StageCancelled && rec.Kind != record.Delivery { // An operator can retry only a delivery.
+			rec.Kind = record.Delivery
 			_ = l.store.Save(new(rec)) // the next delivery tries that again
 		}
 		return a, nil
@@ -311,12 +314,12 @@ func (s *Session) begin(c *Call) (Answer, error) {
 		return a, err
 	}
 
-	l.loose.remove(&rec)
+	rec.DropLooseEnd()
 	r := reserve(rec, c, term)
 	r.deposed = l.loadDeposedWork(&r.Record)
-	r.moveTo(StageActive, onDelivery)
+	r.MoveTo(record.StageActive, record.OnDelivery)
 	r.Resumed = l.hasResumer(&r.Record)
-	if rec.Stage() == StageNew && !r.commitsStart() {
+	if rec.Stage() == record.StageNew && !r.commitsStart() {
 		l.saveSoon(r)
 	} else if err := l.save(r); err != nil {
 		return Answer{}, err
@@ -325,9 +328,9 @@ func (s *Session) begin(c *Call) (Answer, error) {
 	l.endInheritedParcels(&r.Record)
 	l.reservations[r.Key] = r
 	s.open[c.Delivery] = r
-	l.doubts.update(&r.Record, 0)
+	l.index.update(&r.Record, 0)
 
-	a := Answer{Begun: r.hasEffects(), Results: r.results(), Left: left, WhyNotRemembered: whyNot}
+	a := Answer{Begun: r.HasEffects(), Results: r.results(), Left: left, WhyNotRemembered: whyNot}
 	a.Rehearse = l.rehearses.Load()
 	if c.Attempts > 0 {
 		a.Attempt = r.Attempts
@@ -347,17 +350,17 @@ func (s *Session) begin(c *Call) (Answer, error) {
 // refusalAtBegin returns the answer to OpBegin for a message whose handler must not run. If the answer says that the
 // message has ended, the source may forget the message. So such an answer has the field term, and is sent only after a
 // commit.
-func refusalAtBegin(r *Record, c *Call, term uint64) (_ Answer, refused bool) {
+func refusalAtBegin(r *record.Record, c *Call, term uint64) (_ Answer, refused bool) {
 	switch {
-	case c.Mode == Resume && !r.isDue(): // another worker may have tried it since it was listed
+	case c.Mode == Resume && !r.IsDue(): // another worker may have tried it since it was listed
 		return Answer{State: Gone}, true
-	case r.belongsToOtherRequest(c):
+	case belongsToOtherRequest(r, c):
 		// Begun says that the request is unfinished and has begun an effect. Checking the stage is enough, because
 		// belongsToOtherRequest is false for an unfinished request without effects.
 		return Answer{State: Differs, Begun: r.Stage().IsPending()}, true
-	case r.Stage() == StageDone:
+	case r.Stage() == record.StageDone:
 		return Answer{State: AnswerCompleted, Reply: r.Reply, term: term}, true
-	case r.Stage() == StageCancelled:
+	case r.Stage() == record.StageCancelled:
 		return Answer{State: Cancelled, term: term}, true
 	case r.Stage().IsClosed():
 		a := Answer{State: AnswerPermanent, Error: r.Error, Reply: r.Reply, SetAside: r.IsSetAside(), term: term}
@@ -405,6 +408,9 @@ func (s *Session) applyInDelivery(c *Call) (Answer, error) {
 	case OpInner:
 		return l.noteInner(r, c)
 	case OpEffectEnd:
+		if codec.IsUndoEntry(c.Effect, c.EffectID) {
+			return Answer{}, l.endUndo(r, c)
+		}
 		if !r.endEffect(c) {
 			return Answer{}, nil
 		}
@@ -413,7 +419,7 @@ func (s *Session) applyInDelivery(c *Call) (Answer, error) {
 		if c.Mode == Unknown {
 			r.giveUpForResult(c.Error)
 		}
-		if len(r.running) == 0 && len(r.Effects) <= manyEffects { // parallel effects share a write
+		if len(r.running) == 0 && r.Entries() <= manyEffects { // parallel effects share a write
 			return Answer{}, l.save(r) // the write is committed with whatever follows it
 		}
 	case OpStep:
@@ -437,19 +443,20 @@ func (s *Session) permit(r *reservation, c *Call) (Answer, error) {
 	switch {
 	case left == 0:
 		return Answer{}, ErrNotMaster
-	case r.Stage() == StageCancelled:
+	case r.Stage() == record.StageCancelled:
 		return Answer{State: Cancelled}, nil
 	case c.Op == OpRenew:
 		return Answer{Left: left}, nil
+	case codec.IsUndoEntry(c.Effect, c.EffectID):
+		return l.permitUndo(r, c.EffectID)
 	}
 
-	// A planned stop still permits the entry that stores the decision for an undo, because the next master has to know
-	// of an undo that the stop refuses. It also permits an inner effect, without which the outer one would fail and be
-	// repeated. The grace period is not for parts, because there may be any number, and the next master goes on there.
+	// A planned stop still permits an inner effect, without which the outer one would fail and be repeated. The grace
+	// period is not for parts, because there may be any number, and the next master goes on there.
 	if s.isStopping() {
 		checkpoint, _ := r.asPart(c.Effect, c.EffectID)
 		mayFinish := s.isInGrace(r.grace) && checkpoint == nil
-		if !mayFinish && !IsMark(c.Effect, c.EffectID) && c.Mode != Nested {
+		if !mayFinish && c.Mode != Nested {
 			return Answer{}, ErrStopping
 		}
 	}
@@ -475,27 +482,26 @@ func (s *Session) permit(r *reservation, c *Call) (Answer, error) {
 // lists from which the operator gets advice.
 func (s *Session) end(r *reservation, c *Call) (Answer, error) {
 	l := s.ledger
-	r.current() // The outcome depends on the checkpoints.
 
 	a := Answer{term: r.term, refusal: cmp.Or(r.failIfUndoIgnored(c), r.failIfPartsRemain(c, l.target))}
 	l.noteIfEndsUnseen(r, c)
 	missing, lacksInner := l.missingInner(r, c)
 
-	r.markAttempt(attemptEnded)
+	r.MarkAttempt(record.AttemptEnded)
 	r.Crashes = 0
 	r.Resumed = l.hasResumer(&r.Record)
 	r.dropRunningSteps()
 	r.flagUnknown(c)
 
 	switch {
-	case r.Stage() == StageGivenUp: // The result of an effect could not be stored.
+	case r.Stage() == record.StageGivenUp: // The result of an effect could not be stored.
 		c.Error = r.Error
 		a = Answer{State: AnswerPermanent, Error: c.Error, SetAside: true, term: r.term}
 	case c.Mode == Completed && !lacksInner:
-		r.complete()
+		r.Complete()
 		r.Reply = storableReply(c.Reply)
 		r.OverruledCancel = r.cancelledAt
-	case r.Stage() == StageCancelled:
+	case r.Stage() == record.StageCancelled:
 		a.State = Cancelled
 		a.refusal = nil
 	case lacksInner:
@@ -504,19 +510,19 @@ func (s *Session) end(r *reservation, c *Call) (Answer, error) {
 		r.Reply = storableReply(c.Reply)
 		a.SetAside = l.keepForRetry(r, c)
 		if !a.SetAside {
-			r.moveTo(StageFinal, onPermanentError)
+			r.MoveTo(record.StageFinal, record.OnPermanentError)
 		}
 	case r.Owed != "": // the message stays in flight for its undo
 	case l.countFailure(r, c):
 		c.Error = fmt.Sprintf("given up after failure %d: %s", r.Failures, c.Error)
 		a = Answer{State: AnswerPermanent, Error: c.Error, SetAside: true, term: r.term}
-	case !r.hasBegunWork() && !r.IsRetried(): // a record in flight is never evicted, and this one has nothing to lose
-		r.moveTo(StageFailed, onBareError)
+	case !r.HasBegunWork() && !r.IsRetried(): // a record in flight is never evicted, and this one has nothing to lose
+		r.MoveTo(record.StageFailed, record.OnBareError)
 		a.term = 0 // the answer needs no commit
 	}
 
-	if r.Stage() != StageDone {
-		r.Error = cmp.Or(Cut(c.Error, MaxError), "failed, without a reason given")
+	if r.Stage() != record.StageDone {
+		r.Failure = codec.FailureOf(cmp.Or(record.Cut(c.Error, MaxError), "failed, without a reason given"))
 		r.setFailedStep()
 		r.noteAttemptFailed()
 		r.Conflict = r.IsSettledConflict()
@@ -538,8 +544,7 @@ func (s *Session) end(r *reservation, c *Call) (Answer, error) {
 		return Answer{}, err
 	}
 
-	l.loose.add(&r.Record, 0)
-	l.doubts.update(&r.Record, 0)
+	l.index.update(&r.Record, 0)
 	l.makeRoom(s, &r.Record)
 	return a, nil
 }

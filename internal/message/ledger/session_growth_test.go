@@ -7,6 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // countingStore is a [ledger.Agenda] that counts the reads of single records, and the searches.
@@ -17,31 +18,31 @@ type countingStore struct {
 
 var _ ledger.Agenda = (*countingStore)(nil)
 
-func (s *countingStore) Load(key string) ledger.Record {
+func (s *countingStore) Load(key string) record.Record {
 	s.reads++
 	return s.Store.Load(key)
 }
 
-func (s *countingStore) Peek(key string) ledger.Record {
+func (s *countingStore) Peek(key string) record.Record {
 	s.reads++
 	return s.Store.Peek(key)
 }
 
-func (s *countingStore) InFlight(workflow string) iter.Seq[ledger.Record] {
+func (s *countingStore) InFlight(workflow string) iter.Seq[record.Record] {
 	s.searches++
 	return s.Store.InFlight(workflow)
 }
 
-func (s *countingStore) Finished(size int, from string, visit func(*ledger.Record)) string {
+func (s *countingStore) Finished(size int, from string, visit func(*record.Record)) string {
 	s.searches++
 	return s.Store.Finished(size, from, visit)
 }
 
-func (s *countingStore) Due(workflow string) iter.Seq[*ledger.Record] { return s.Outlines(workflow) }
+func (s *countingStore) Due(workflow string) iter.Seq[*record.Record] { return s.Outlines(workflow) }
 
-func (s *countingStore) Outlines(string) iter.Seq[*ledger.Record] {
+func (s *countingStore) Outlines(string) iter.Seq[*record.Record] {
 	s.searches++
-	return func(func(*ledger.Record) bool) {}
+	return func(func(*record.Record) bool) {}
 }
 
 func (s *countingStore) SetAside(string) []string {

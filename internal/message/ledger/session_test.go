@@ -10,6 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // faultyStore counts the writes of records. It can reject them, and lose its lease.
@@ -19,7 +20,7 @@ type faultyStore struct {
 	full, lapsed atomic.Bool
 }
 
-func (s *faultyStore) Save(r *ledger.Record) error {
+func (s *faultyStore) Save(r *record.Record) error {
 	if s.full.Load() {
 		return memory.ErrFull
 	}
@@ -148,7 +149,7 @@ func TestEndsOfParallelEffectsShareAWrite(t *testing.T) {
 				}
 
 				for i, e := range c.Records()[0].Effects[:tt.ends] {
-					if e.State != ledger.EffectCompleted {
+					if e.State != record.EffectCompleted {
 						t.Fatalf("the end of the effect %d is not written", i)
 					}
 				}

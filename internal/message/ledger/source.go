@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // This file keeps what the program's consumers report about their brokers. It is neither stored nor replicated.
@@ -85,9 +87,9 @@ func (s *Session) noteSource(c *Call) error {
 		Brokers:    c.Brokers,
 		Mode:       c.Mode,
 		Since:      time.Now().Add(-c.Lasted),
-		Error:      Cut(c.Error, MaxSourceError),
-		Advice:     Cut(c.Advice, MaxSourceError),
-		Remedy:     Cut(c.Remedy, MaxSourceError),
+		Error:      record.Cut(c.Error, MaxSourceError),
+		Advice:     record.Cut(c.Advice, MaxSourceError),
+		Remedy:     record.Cut(c.Remedy, MaxSourceError),
 		Redelivery: c.Redelivery.Truncate(time.Second),
 
 		WaitingFiles: c.Count,

@@ -1,6 +1,11 @@
 package ledger
 
-import "time"
+import (
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+)
 
 // A file that has failed permanently leaves no record in flight, and perhaps none at all. So its consumer counts such
 // files in its folder. It leaves out those that the status reports anyway, which only the ledger can list.
@@ -30,7 +35,7 @@ func (l *Ledger) listReported(workflow string) (a Answer) {
 		if of != workflow || size > maxDueBytes {
 			return
 		}
-		id := (&Record{Key: key, Workflow: of}).ID()
+		id := codec.IDIn(key, of, "")
 		size += len(id) + len(`"",`)
 		a.Reported = append(a.Reported, id)
 	}
@@ -43,7 +48,7 @@ func (l *Ledger) listReported(workflow string) (a Answer) {
 	for _, end := range l.LooseEnds() {
 		add(end.Key, end.Workflow)
 	}
-	l.VisitDoubts(func(d Doubt) { add(d.Key, d.Workflow) })
+	l.VisitDoubts(func(d record.Doubt) { add(d.Key, d.Workflow) })
 	for _, key := range active {
 		add(key, workflow)
 	}
@@ -53,7 +58,7 @@ func (l *Ledger) listReported(workflow string) (a Answer) {
 // keysInFlight returns the keys of a workflow's messages that are set aside, and those of its others in flight. It may
 // omit those for which an answer has no room.
 func (l *Ledger) keysInFlight(workflow string) (aside, active []string) {
-	add := func(r *Record) {
+	add := func(r *record.Record) {
 		if r.IsSetAside() {
 			aside = append(aside, r.Key)
 		} else {
@@ -72,7 +77,7 @@ func (l *Ledger) keysInFlight(workflow string) (aside, active []string) {
 	size := 0
 	for r := range store.Outlines(workflow) {
 		add(r)
-		size += len(r.ID()) + len(`"",`)
+		size += len(r.ID) + len(`"",`)
 		if size > maxDueBytes {
 			break
 		}

@@ -1,6 +1,10 @@
 package ledger
 
-import "time"
+import (
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+)
 
 const (
 	stopPoll = 5 * time.Millisecond
@@ -130,10 +134,10 @@ func (l *Ledger) WatchEffects() (unfinished func() bool) {
 		l.store.Lock()
 		defer l.store.Unlock()
 		for _, w := range all {
-			if w.r.Stage() == StageDone {
+			if w.r.Stage() == record.StageDone {
 				continue
 			}
-			if i := w.r.effectIndex(w.n); i >= 0 && !w.r.Effects[i].isSettled() {
+			if i := w.r.effectIndex(w.n); i >= 0 && !w.r.Effects[i].IsSettled() {
 				return true
 			}
 		}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
@@ -53,7 +55,7 @@ func (l *Ledger) awaitSignal() error {
 // later. The refusal waits for the commit of that record if the program has not yet received the signal to stop, or if
 // the grace period that the call has requested lasts. Otherwise the program has to exit within its timeout, so the
 // refusal is immediate, and the handover commits all such records together.
-func (s *Session) refuseForStop(rec Record, c *Call, term uint64) (Answer, error) {
+func (s *Session) refuseForStop(rec record.Record, c *Call, term uint64) (Answer, error) {
 	l := s.ledger
 	why := ErrStopping
 	waits := s.isInGrace(c.Grace)
@@ -71,21 +73,20 @@ func (s *Session) refuseForStop(rec Record, c *Call, term uint64) (Answer, error
 // keepForResume saves a message that a planned stop has refused, if the program runs Resume for its workflow, and
 // reports whether it did. The message is put in flight, so that the next master resumes it. If the room for messages in
 // flight is full, it is saved as failed, and waits for its source or an operator.
-func (l *Ledger) keepForResume(rec Record, c *Call) (saved bool) {
+func (l *Ledger) keepForResume(rec record.Record, c *Call) (saved bool) {
 	if c.Mode != "" || l.resumers[c.Workflow] == 0 || rec.Stage().IsInFlight() {
 		return false
 	}
 
 	r := reserve(rec, c, 0)
-	r.markAttempt(attemptWithdrawn)
+	r.MarkAttempt(record.AttemptWithdrawn)
 	r.Resumed = true
-	r.Error = ErrStopping.Error()
+	r.Failure = codec.FailureOf(ErrStopping.Error())
 
 	active := r.Record
-	active.moveTo(StageActive, onRefusal)
-	active.dropLooseEnd()
-	if l.store.Save(&active) == nil {
-		l.loose.remove(&rec)
+	active.MoveTo(record.StageActive, record.OnRefusal)
+	active.DropLooseEnd()
+	if l.saveIdle(&active) == nil {
 		return true
 	}
 
@@ -93,8 +94,8 @@ func (l *Ledger) keepForResume(rec Record, c *Call) (saved bool) {
 		return false
 	}
 
-	r.moveTo(StageFailed, onRefusal)
-	r.Loose = Loose{Refused: true}
+	r.MoveTo(record.StageFailed, record.OnRefusal)
+	r.Loose = record.Loose{Refused: true}
 	return l.save(r) == nil
 }
 

@@ -3,14 +3,14 @@ package ledger
 import (
 	"slices"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
-// This file updates the [Story], the history of a message's attempts, during a delivery. It is written only together
+// This file updates the [record.Story], the history of a message's attempts, during a delivery. It is written only together
 // with other changes. A first attempt needs no story until something fails, and stores none until it has ended without
 // success.
-
-// producer is the kind of a step that publishes the message.
-const producer = "producer"
 
 // noteAttempt adds the next attempt to the message's history, with the effects that it will skip. It is called before
 // the record changes for that attempt.
@@ -19,26 +19,25 @@ func (r *reservation) noteAttempt() {
 		return
 	}
 
-	r.story = new(r.Story())
+	r.story = new(codec.StoryOf(&r.Record))
 	r.earlierProducers = slices.Clone(r.Earlier)
 	for _, p := range r.story.Producers {
 		r.earlierProducers = append(r.earlierProducers, p.Name)
 	}
 
-	r.story.beginAttempt(r.Attempts + 1)
+	r.story.BeginAttempt(r.Attempts + 1)
 	for _, e := range r.Effects {
-		isBookkeeping := e.IsMark() || e.IsCheckpoint()
-		if e.State == EffectCompleted && !e.Nested && !isBookkeeping {
-			r.story.last().add(Act{Name: e.Name, ID: e.ID, Outcome: Skipped})
+		if e.State == record.EffectCompleted && !e.Nested {
+			r.story.Last().Add(record.Act{Name: e.Name, ID: e.ID, Outcome: record.Skipped})
 		}
 	}
-	r.EncodedStory = r.story.encode()
+	r.EncodedStory = codec.EncodeStory(r.story)
 }
 
 // noteBegin adds an effect or a step that begins to the message's history, if there is one.
-func (r *reservation) noteBegin(act Act) {
-	if r.story != nil && !IsMark(act.Name, act.ID) && !r.isRoutine(act) {
-		r.story.last().add(act)
+func (r *reservation) noteBegin(act record.Act) {
+	if r.story != nil && !r.isRoutine(act) {
+		r.story.Last().Add(act)
 		r.storeStory()
 	}
 }
@@ -46,13 +45,13 @@ func (r *reservation) noteBegin(act Act) {
 // noteStep adds a step that begins outside the effects to the message's history. Unlike an effect, a producer runs
 // again in each attempt, and is then listed as repeated.
 func (r *reservation) noteStep(name, kind string) {
-	act := Act{Name: name, IsStep: true}
-	if kind == producer {
-		hasFailed := slices.Contains(r.Steps, Step{Name: name, Kind: kind, Outcome: Failed})
+	act := record.Act{Name: name, IsStep: true}
+	if kind == record.Producer {
+		hasFailed := slices.Contains(r.Steps, record.Step{Name: name, Kind: kind, Outcome: record.Failed})
 		act.Repeated = hasFailed || r.Diverged || slices.Contains(r.earlierProducers, name)
-		r.ensureStory().noteProducer(act)
+		r.ensureStory().NoteProducer(act)
 	}
-	if act.Repeated && len(r.Repeated) < maxRepeated && !slices.Contains(r.Repeated, name) {
+	if act.Repeated && len(r.Repeated) < record.MaxRepeated && !slices.Contains(r.Repeated, name) {
 		r.Repeated = append(slices.Clip(r.Repeated), name)
 	}
 	r.noteBegin(act)
@@ -60,14 +59,14 @@ func (r *reservation) noteStep(name, kind string) {
 
 // noteEnd stores the outcome of an effect or a step in the message's history, and is called before the record changes.
 // With the outcome Withdrawn, the entry is removed.
-func (r *reservation) noteEnd(act Act, outcome Mode, text string) {
+func (r *reservation) noteEnd(act record.Act, outcome Mode, text string) {
 	hasFailed := outcome == Failed || outcome == Permanent
-	if (r.story == nil && !hasFailed) || IsMark(act.Name, act.ID) {
+	if r.story == nil && !hasFailed {
 		return
 	}
 
-	a := r.ensureStory().last()
-	i := slices.IndexFunc(a.Acts, func(begun Act) bool { return begun.isSameAs(act) && begun.Outcome == "" })
+	a := r.ensureStory().Last()
+	i := slices.IndexFunc(a.Acts, func(begun record.Act) bool { return begun.IsSameAs(act) && begun.Outcome == "" })
 	if i < 0 {
 		if act.IsStep { // the step has run inside an effect
 			return
@@ -85,44 +84,44 @@ func (r *reservation) noteEnd(act Act, outcome Mode, text string) {
 	ended := &a.Acts[i]
 	switch {
 	case hasFailed:
-		ended.Outcome = outcome
-		ended.Error = Cut(text, maxStoryError)
+		ended.Outcome = record.Outcome(outcome)
+		ended.Error = record.Cut(text, record.MaxStoryError)
 	case outcome == Completed:
-		ended.Outcome = outcome
+		ended.Outcome = record.Outcome(outcome)
 	case outcome == Withdrawn:
 		a.Acts = slices.Delete(a.Acts, i, i+1)
 	}
 
-	a.trim()
+	a.Trim()
 	r.storeStory()
 }
 
 // noteStepEnd stores the outcome of a step in the message's history. Only a producer or a failure stays listed there.
-func (r *reservation) noteStepEnd(s Step, text string) {
-	act := Act{Name: s.Name, Outcome: s.Outcome, IsStep: true}
-	if s.Kind != producer && s.Outcome == Completed {
+func (r *reservation) noteStepEnd(s record.Step, text string) {
+	act := record.Act{Name: s.Name, Outcome: s.Outcome, IsStep: true}
+	if s.Kind != record.Producer && s.Outcome == record.Completed {
 		r.noteEnd(act, Withdrawn, "")
 		return
 	}
-	r.noteEnd(act, s.Outcome, text)
-	if r.story != nil && slices.ContainsFunc(r.story.Producers, act.isSameAs) {
-		r.story.noteProducer(act)
+	r.noteEnd(act, Mode(s.Outcome), text)
+	if r.story != nil && slices.ContainsFunc(r.story.Producers, act.IsSameAs) {
+		r.story.NoteProducer(act)
 		r.storeStory()
 	}
 }
 
 // noteAttemptFailed adds the error with which the attempt ends.
 func (r *reservation) noteAttemptFailed() {
-	a := r.ensureStory().last()
+	a := r.ensureStory().Last()
 	a.Ended = time.Now().UnixMilli()
-	a.Error = Cut(r.Error, maxStoryError)
-	r.EncodedStory = r.story.encode()
+	a.Error = record.Cut(r.Error, record.MaxStoryError)
+	r.EncodedStory = codec.EncodeStory(r.story)
 }
 
 // ensureStory returns the message's history, which it creates from the record if necessary.
-func (r *reservation) ensureStory() *Story {
+func (r *reservation) ensureStory() *record.Story {
 	if r.story == nil {
-		r.story = new(r.Story())
+		r.story = new(codec.StoryOf(&r.Record))
 	}
 	return r.story
 }
@@ -131,6 +130,6 @@ func (r *reservation) ensureStory() *Story {
 // history is stored only if the attempt fails.
 func (r *reservation) storeStory() {
 	if r.Attempts > 1 {
-		r.EncodedStory = r.story.encode()
+		r.EncodedStory = codec.EncodeStory(r.story)
 	}
 }

@@ -1,31 +1,32 @@
 package ledger
 
 import (
-	"bytes"
 	"fmt"
-	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // playStory plays the words of a script, and returns the record. "begin" begins an attempt, and "end=TEXT" ends it with
 // an error. NAME begins an effect, and NAME:OUTCOME[=TEXT] ends it. With + it is a producer, and with ~ another step.
-func playStory(script string) *Record {
-	r := &reservation{Record: Record{Key: "o", Workflow: "w"}}
+func playStory(script string) *record.Record {
+	r := &reservation{Record: record.Record{Key: "o", Workflow: "w"}}
 	for word := range strings.FieldsSeq(script) {
 		word, text, _ := strings.Cut(word, "=")
 		name, outcome, ends := strings.Cut(word, ":")
 		text = strings.ReplaceAll(text, "_", " ")
-		kind := map[byte]string{'+': producer, '~': "service"}[name[0]]
+		kind := map[byte]string{'+': record.Producer, '~': "service"}[name[0]]
 
 		switch {
 		case name == "begin":
 			if r.EncodedStory == nil && len(r.Steps) > 0 {
-				r.KeepSteps(r.Steps)
+				r.EncodedStory = codec.EncodeStory(new(codec.StoryOf(&r.Record)))
 			}
 			r.Instance = fmt.Sprint("m", r.Attempts)
 			r = reserve(r.Record, &Call{}, 1)
-			r.moveTo(StageActive, onDelivery)
+			r.MoveTo(record.StageActive, record.OnDelivery)
 		case name == "end":
 			r.Open, r.Error = false, text
 			r.noteAttemptFailed()
@@ -38,15 +39,16 @@ func playStory(script string) *Record {
 		case name == "earlier":
 			r.Earlier = []string{text}
 		case name == "cancel":
-			r.State, r.Error = StateCancelled, "cancelled"
+			r.MoveTo(record.StageCancelled, record.OnCancel)
+			r.Error = "cancelled"
 		case name == "retry":
-			r.reopen()
+			r.Reopen()
 		case name == "forget":
 			r.EncodedStory = nil
 		case name == "undo":
-			mark := MarkOf(text, "")
-			r.beginEffect(&Call{Effect: mark.Name, EffectID: mark.ID})
-			r.endEffect(&Call{Effect: mark.Name, EffectID: mark.ID, Mode: Completed, Result: mark.Value})
+			undo := codec.NewUndo(text, "")
+			r.beginUndo(undo.Key)
+			r.decideUndo(undo)
 		case kind != "" && ends:
 			r.endStep(&Call{Run: name, Mode: Mode(outcome), Error: text})
 		case kind != "":
@@ -60,7 +62,7 @@ func playStory(script string) *Record {
 	return &r.Record
 }
 
-func storyText(s Story) string {
+func storyText(s record.Story) string {
 	var words []string
 	for _, a := range s.Attempts {
 		words = append(words, fmt.Sprint("#", a.Number))
@@ -96,7 +98,7 @@ func TestStory(t *testing.T) {
 		{"begin a a:completed +p +p:completed b begin +p", "#1 a:completed p:completed b #2 a:skipped again p"},
 		{"begin +p +p:completed a a:completed end=x", "#1 p:completed a:completed end=x"},
 	} {
-		if got := storyText(playStory(c[0]).Story()); got != c[1] {
+		if got := storyText(codec.StoryOf(playStory(c[0]))); got != c[1] {
 			t.Errorf("%s:\n got %s\nwant %s", c[0], got, c[1])
 		}
 	}
@@ -121,7 +123,7 @@ func TestProducerInsideADeliveryIsRepeated(t *testing.T) {
 	} {
 		r := playStory(c[0])
 		got := fmt.Sprint(r.Repeated)
-		for _, p := range r.Story().Producers {
+		for _, p := range codec.StoryOf(r).Producers {
 			got += " " + p.Name + ":" + string(p.Outcome)
 		}
 		if got != c[1] {
@@ -147,7 +149,8 @@ func TestCause(t *testing.T) {
 		{"begin a a:failed=x end=x cancel", ""},
 		{"begin a a:failed=x end=x cancel retry", ""},
 	} {
-		if got := playStory(c[0]).Cause().Name; got != c[1] {
+		r := playStory(c[0])
+		if got := r.Cause(codec.StoryOf(r)).Name; got != c[1] {
 			t.Errorf("%s: got %q, want %q", c[0], got, c[1])
 		}
 	}
@@ -175,9 +178,9 @@ func TestLongAttemptKeepsWhatExplainsMost(t *testing.T) {
 			"=x", "e0:", 41,
 		},
 	} {
-		last := new(playStory(c.script).Story()).last()
-		got := storyText(Story{Attempts: []Attempt{*last}})
-		if !strings.Contains(got, c.keeps) || strings.Contains(got, c.omits) || last.Omitted != c.acts-maxActs {
+		last := new(codec.StoryOf(playStory(c.script))).Last()
+		got := storyText(record.Story{Attempts: []record.Attempt{*last}})
+		if !strings.Contains(got, c.keeps) || strings.Contains(got, c.omits) || last.Omitted != c.acts-16 {
 			t.Errorf("%.40s: got %s, and %d are omitted", c.script, got, last.Omitted)
 		}
 	}
@@ -187,55 +190,19 @@ func TestStoryHasABoundedSize(t *testing.T) {
 	name, text := strings.Repeat("n", MaxName-2)+"%", strings.Repeat("x", MaxError)
 	attempt := " begin" + eachOf(50, "+"+name+" +"+name+":failed="+text) + " end=" + text
 	r := playStory(strings.Repeat(attempt, 6))
-	if size := len(r.EncodedStory); size > 15<<10 || len(r.Repeated) != maxRepeated {
+	if size := len(r.EncodedStory); size > 15<<10 || len(r.Repeated) != record.MaxRepeated {
 		t.Errorf("the story has %d bytes, and %d producers are repeated", size, len(r.Repeated))
 	}
 }
 
-const storyBytes = "\x01\x02\x03\x04\x05\x01a\x02no\x01\x11\x04ship\x017\x01x\x01\x0a\x01p\x00\x00"
-
-func TestStoryBytes(t *testing.T) {
-	ship := Act{Name: "ship", ID: "7", Outcome: Failed, Error: "x", Repeated: true}
-	want := Story{
-		Attempts: []Attempt{
-			{Number: 2, Began: 3, Ended: 4, Omitted: 5, Instance: "a", Error: "no", Acts: []Act{ship}},
-		},
-		Producers: []Act{{Name: "p", Outcome: Completed, IsStep: true}},
-	}
-	if got := want.encode(); string(got) != storyBytes {
-		t.Errorf("the bytes are %q", got)
-	}
-	if got := parseStory([]byte(storyBytes + "later")); !reflect.DeepEqual(got, want) {
-		t.Errorf("the story is %+v", got)
-	}
-	for n := range len(storyBytes) {
-		if got := parseStory([]byte(storyBytes[:n])); got.Attempts != nil {
-			t.Errorf("%d bytes give %+v", n, got)
-		}
-	}
-}
-
-func FuzzStory(f *testing.F) {
-	f.Add([]byte(storyBytes))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		once := new(parseStory(b)).encode()
-		if twice := new(parseStory(once)).encode(); !bytes.Equal(once, twice) {
-			t.Errorf("%q becomes %q", once, twice)
-		}
-		if r := reserve(Record{Attempts: 2, EncodedStory: b}, &Call{}, 1); len(r.story.Attempts) > maxAttempts {
-			t.Errorf("it keeps %d attempts", len(r.story.Attempts))
-		}
-	})
-}
-
 func TestStoryRemembersThatItWasDropped(t *testing.T) {
-	next := reserve(Record{Attempts: 1, EncodedStory: DroppedStory()}, &Call{}, 1)
-	story := next.Story()
+	next := reserve(record.Record{Attempts: 1, EncodedStory: []byte{}}, &Call{}, 1)
+	story := codec.StoryOf(&next.Record)
 	if !story.Dropped || len(story.Attempts) != 2 {
 		t.Errorf("the story of the next attempt = %+v, want two attempts and the mark of a drop", story)
 	}
 
-	got := string((&Story{Dropped: true}).encode())
+	got := string(codec.EncodeStory(&record.Story{Dropped: true}))
 	if want := "\x00\x00\x01"; got != want {
 		t.Errorf("the bytes of the mark = %q, want %q", got, want)
 	}

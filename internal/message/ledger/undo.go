@@ -1,99 +1,114 @@
 package ledger
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
-// An undo is an effect that compensates for another one (profiler.Undo). The journal records that an effect is an undo
-// in a separate entry, the mark. A mark is stored as a completed effect, whose result is the name and the id of the
-// undo.
-const (
-	markName   = "(undo)"
-	markIDSize = 36
-	// maxMark is the greatest size of a mark's result. JSON needs up to six bytes for one byte of a name.
-	maxMark = 2*6*MaxName + len(`["",""]`)
-)
+// An undo is an effect that compensates for another one (profiler.Undo). The handler first stores its decision to run
+// one, so that every later delivery has to carry it out.
 
-// ErrUndoOwed is wrapped by the error of a delivery that an undo keeps from ending.
-var ErrUndoOwed = errors.New("an undo is owed")
+// maxUndoResult is the size up to which the result of an undo does not count towards MaxResults, so that a message at
+// its limits can still be undone.
+const maxUndoResult = 2407
 
-// MarkOf returns the entry, called a mark, which records in a journal that the effect with this name and id is an undo.
-// It has the form of a completed effect.
-func MarkOf(name, id string) Result {
-	value, _ := json.Marshal([2]string{name, id}) // strings can always be encoded
-	return Result{Name: markName, ID: Key("", "", "", name, id), Value: value}
-}
-
-// IsMark reports whether the entry with this name and id is a mark. A mark is stored among the effects, but only
-// records that the handler has called an undo. Users never see it.
-func IsMark(name, id string) bool { return name == markName && len(id) == markIDSize }
-
-// IsMark reports whether e is no real effect, but an entry which records that the handler has called an undo.
-func (e Effect) IsMark() bool { return IsMark(e.Name, e.ID) }
-
-// Marks decodes a mark, the entry which records that the handler has called an undo. It returns the name and the id of
-// that undo. ok is false if r is the result of an ordinary effect.
-func (r Result) Marks() (name, id string, ok bool) {
-	if !IsMark(r.Name, r.ID) {
-		return "", "", false
+// permitUndo lets the handler decide for the undo with this key. A planned stop permits that too, because the next
+// master has to know of an undo that the stop refuses.
+func (l *Ledger) permitUndo(r *reservation, key string) (Answer, error) {
+	if state := r.beginUndo(key); state != "" {
+		return Answer{State: state}, nil
 	}
-	var undo [2]string
-	err := json.Unmarshal(r.Value, &undo)
-	return undo[0], undo[1], err == nil && undo[0] != ""
+
+	if err := l.save(r); err != nil {
+		r.withdrawUndo(key)
+		return Answer{}, err
+	}
+	return Answer{term: r.term}, nil
 }
 
-// Undos returns the undos (compensating effects) that the handler has called, in that order. An undo that has not begun
-// yet has 0 in Tries.
-func (r *Record) Undos() (undos []Effect) {
-	if !slices.ContainsFunc(r.Effects, Effect.IsMark) {
+// endUndo stores the decision that permitUndo has permitted, or withdraws it. The write is committed with whatever
+// follows it.
+func (l *Ledger) endUndo(r *reservation, c *Call) error {
+	hasChanged := false
+	switch c.Mode {
+	case Completed:
+		hasChanged = r.decideUndo(codec.UndoIn(&record.Effect{ID: c.EffectID, Result: c.Result}))
+	case Withdrawn:
+		hasChanged = r.withdrawUndo(c.EffectID)
+	}
+
+	if !hasChanged {
 		return nil
 	}
-
-	begun := make(map[effectName]Effect, len(r.Effects))
-	for _, e := range r.Effects {
-		begun[effectName{e.Name, e.ID}] = e
-	}
-
-	for _, e := range r.Effects {
-		if name, id, ok := (Result{Name: e.Name, ID: e.ID, Value: e.Result}).Marks(); ok {
-			undo := begun[effectName{name, id}]
-			undo.Name = name
-			undo.ID = id
-			undos = append(undos, undo)
-		}
-	}
-	return undos
+	return l.save(r)
 }
 
-// OwedUndo returns the name of an undo (a compensating effect) that the handler has called, and that has not succeeded
-// yet, or "". No delivery can end the message until then.
-func (r *Record) OwedUndo() string {
-	if r.Stage() == StageDone { // a done message may still list a mark, but no longer its undo
-		return ""
+// beginUndo notes that the handler is about to decide for the undo with this key. If it must not, beginUndo returns the
+// state for the answer.
+func (r *reservation) beginUndo(key string) (state AnswerState) {
+	i := r.undoIndex(key)
+	switch {
+	case i >= 0 && r.Undos[i].Encoded != nil:
+		return AnswerCompleted
+	case i < 0 && len(r.Undos) >= MaxEffects:
+		return Full
+	case i < 0:
+		i = len(r.Undos)
+		r.Undos = append(r.Undos, record.Undo{Key: key, Order: r.NextOrder()})
 	}
-	for _, undo := range r.Undos() {
-		if undo.State != EffectCompleted {
-			return undo.Name
-		}
+
+	r.Undos[i].Tries++
+	r.Undos[i].Outer = true
+	r.flagFollowed("")
+	return ""
+}
+
+// decideUndo completes the decision that beginUndo has begun, and reports whether that has changed the record.
+func (r *reservation) decideUndo(decided record.Undo) bool {
+	i := r.undoIndex(decided.Key)
+	if i < 0 || r.Undos[i].Encoded != nil {
+		return false
 	}
-	return r.Owed
+
+	u := &r.Undos[i]
+	u.Name, u.ID = decided.Name, decided.ID
+	u.Encoded = decided.Encoded
+	return true
+}
+
+// withdrawUndo takes beginUndo back, and reports whether that has changed the record.
+func (r *reservation) withdrawUndo(key string) bool {
+	i := r.undoIndex(key)
+	if i < 0 || r.Undos[i].Encoded != nil {
+		return false
+	}
+
+	r.Undos[i].Tries--
+	if r.Undos[i].Tries == 0 {
+		r.Undos = slices.Delete(r.Undos, i, i+1)
+	}
+	return true
+}
+
+func (r *reservation) undoIndex(key string) int {
+	return slices.IndexFunc(r.Undos, func(u record.Undo) bool { return u.Key == key })
 }
 
 // owesUndo reports whether the workflow's message with this id is in flight, and has an undo that has not succeeded
 // yet. The caller holds the store's lock.
 func (l *Ledger) owesUndo(workflow, id string) bool {
 	r, _ := l.find(workflow, id) // an error means that the message has no record
-	return r.checkReplaceable() != nil
+	return checkReplaceable(&r) != nil
 }
 
-// checkReplaceable returns an error if a new message with the same id must not replace this record yet. That is so
+// checkReplaceable returns an error if a new message with the same id must not replace a record yet. That is so
 // while this message is in flight, and has an undo that has not succeeded.
-func (r *Record) checkReplaceable() error {
+func checkReplaceable(r *record.Record) error {
 	name := r.OwedUndo()
 	if name == "" || !r.Stage().IsInFlight() {
 		return nil
@@ -107,38 +122,24 @@ func (r *Record) checkReplaceable() error {
 // failIfUndoIgnored handles a delivery that wants to end its message although an undo is still to run. It turns that
 // end into a failure, and returns why. Package profiler sends no such end.
 func (r *reservation) failIfUndoIgnored(end *Call) error {
+	r.Owed = ""
 	if end.Mode == Failed {
 		r.Owed = end.Owed
 		return nil
 	}
 
-	r.Owed = "" // OwedUndo would return it.
 	r.Owed = r.OwedUndo()
 	if r.Owed == "" {
 		return nil
 	}
 
-	err := fmt.Errorf("%w: the handler has not called %q again", ErrUndoOwed, r.Owed)
+	err := fmt.Errorf("%w: the handler has not called %q again", delivery.ErrUndoOwed, r.Owed)
 	end.Mode = Failed
 	end.Error = err.Error()
 	return err
 }
 
-// isUndo reports whether the journal says that the effect n is an undo, which compensates for another effect.
-func (r *reservation) isUndo(n effectName) bool {
-	return r.marks > 0 && r.effectIndex(effectName{markName, Key("", "", "", n.name, n.id)}) >= 0
-}
-
-// isUndoOrMark reports whether an effect is an undo, or the entry that records the call of one (a mark). These do not
-// count towards the limits of effects and results, so that a message at its limits can still be undone.
-func (r *reservation) isUndoOrMark(n effectName) bool { return IsMark(n.name, n.id) || r.isUndo(n) }
-
-// hasRoomFor reports whether the message may have one more effect. It can have as many undos as other effects.
+// hasRoomFor reports whether the message may have one more effect. Those of its undos do not count.
 func (r *reservation) hasRoomFor(n effectName) bool {
-	if IsMark(n.name, n.id) {
-		return r.marks < MaxEffects
-	}
-
-	// Each undo takes up to two entries: the decision, and the effect itself.
-	return len(r.Effects)-2*r.marks < MaxEffects || r.isUndo(n)
+	return len(r.Effects)+len(r.Checkpoints)-len(r.Undos) < MaxEffects || r.IsUndo(n.name, n.id)
 }

@@ -1,6 +1,6 @@
 package ledger
 
-import "strings"
+import "github.com/interlok-ha/interlok-ha/internal/message/record"
 
 // Resume also gets messages that no handler has seen. If the program stores their content only in a handler, Resume
 // finds none, and may end the message without any work. Skipping the source's redelivery would then lose the message,
@@ -9,20 +9,12 @@ import "strings"
 // maxEndedUnseen limits the entries of Ledger.endedUnseen, which stay there if their source never delivers again.
 const maxEndedUnseen = 100_000
 
-// NotBegun begins the error of a delivery whose context had ended before its handler could run.
-const NotBegun = "did not begin: "
-
-// isUnseen reports whether the last delivery of the message has not reached its handler, and none has begun an effect.
-func (r *Record) isUnseen() bool {
-	return !r.hasEffects() && (r.Error == ErrStopping.Error() || strings.HasPrefix(r.Error, NotBegun))
-}
-
 // noteIfEndsUnseen notes a message that Resume ends unseen, and without any effect or inner message. It has to be
 // called for each end of a delivery, before the record has its outcome.
 func (l *Ledger) noteIfEndsUnseen(r *reservation, end *Call) {
 	delete(l.endedUnseen, r.Key)
 	endsWithoutWork := end.Mode != Failed && r.Advanced == 0
-	if !r.isResumed || !r.isUnseen() || !endsWithoutWork {
+	if !r.isResumed || !r.IsUnseen() || !endsWithoutWork {
 		return
 	}
 
@@ -34,8 +26,8 @@ func (l *Ledger) noteIfEndsUnseen(r *reservation, end *Call) {
 
 // hasEndedUnseen reports whether a message has ended in the way that noteIfEndsUnseen notes. A note of an earlier term
 // does not count, because another master may have done the message's work since.
-func (l *Ledger) hasEndedUnseen(r *Record, term uint64) bool {
+func (l *Ledger) hasEndedUnseen(r *record.Record, term uint64) bool {
 	endedIn, isNoted := l.endedUnseen[r.Key]
-	hasEnded := r.Stage() == StageDone || r.Stage() == StageFinal
+	hasEnded := r.Stage() == record.StageDone || r.Stage() == record.StageFinal
 	return isNoted && endedIn == term && hasEnded
 }

@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // ReportCircling reports a message that has failed for good, and has come back from a poison topic after the time lap.
 // The report can be lost, so the caller has to log that too.
 func (w *Workflow) ReportCircling(ctx context.Context, id, topic string, lap time.Duration) {
-	w.report(ctx, ledger.Call{Op: ledger.OpCircling, Message: id, Error: ledger.Cut(topic, ledger.MaxName), Took: lap})
+	w.report(ctx, ledger.Call{Op: ledger.OpCircling, Message: id, Error: record.Cut(topic, ledger.MaxName), Took: lap})
 }
 
 // WithdrawCircling reports that a message does not circle any more.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 const (
@@ -64,8 +65,8 @@ func (w *Workflow) Source(brokers []string) *Source {
 // Folder is like Source for a folder. Its errors are not redacted, because the id of a file looks like a password
 // before a host.
 func (w *Workflow) Folder(dir string) *Source {
-	address := ledger.Cut(ledger.FolderScheme+dir, ledger.MaxName)
-	return &Source{workflow: w, number: lastSource.Add(1), brokers: address, clean: ledger.Cut}
+	address := record.Cut(ledger.FolderScheme+dir, ledger.MaxName)
+	return &Source{workflow: w, number: lastSource.Add(1), brokers: address, clean: record.Cut}
 }
 
 // Advice is what the status says about a source that can be read.
@@ -127,8 +128,8 @@ func (s *Source) Report(ctx context.Context, err error) {
 		c := ledger.Call{Mode: mode, Error: text, Redelivery: s.redelivery, Lasted: now.Sub(s.since)}
 		if err == nil {
 			c.Count = s.waitingFiles
-			c.Advice = ledger.Cut(s.advice.Cause, MaxAdvice)
-			c.Remedy = ledger.Cut(s.advice.Remedy, MaxAdvice)
+			c.Advice = record.Cut(s.advice.Cause, MaxAdvice)
+			c.Remedy = record.Cut(s.advice.Remedy, MaxAdvice)
 		}
 		s.send(ctx, c)
 	}
@@ -162,5 +163,5 @@ var credentials = regexp.MustCompile(`(\w+://)?[^\s"]*@|\?[^\s"]+`)
 
 // redact returns text without credentials, in at most limit bytes.
 func redact(text string, limit int) string {
-	return ledger.Cut(credentials.ReplaceAllString(text, "$1"), limit)
+	return record.Cut(credentials.ReplaceAllString(text, "$1"), limit)
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -146,7 +146,7 @@ func looseEnds(c *cluster, master string) (names []string) {
 			continue
 		}
 
-		decoded := must(mirror.Unmarshal([]byte(c.do(master, "cache", "get", m.ID))))
+		decoded := must(codec.Decode([]byte(c.do(master, "cache", "get", m.ID))))
 		record := decoded.Record()
 		record.Age = 0
 		if record.HasLooseEnd() {

@@ -9,12 +9,12 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 // journalPage matches the beginning of the key of a page, in which a run stores a part of a long journal. The rest of
-// the key is that of the run, without mirror.RunPrefix.
-var journalPage = regexp.MustCompile(`^` + mirror.PartPrefix + `\d+/`)
+// the key is that of the run, without codec.RunPrefix.
+var journalPage = regexp.MustCompile(`^` + codec.NotePrefix + `\d+/`)
 
 // prefixFilter is a writer that passes on the lines of an export whose keys begin with a prefix.
 type prefixFilter struct {
@@ -50,7 +50,7 @@ func (f *prefixFilter) writeIfSelected(line []byte) error {
 	}
 
 	// An imported run could not continue without the pages of its journal.
-	owner := journalPage.ReplaceAllLiteralString(key, mirror.RunPrefix)
+	owner := journalPage.ReplaceAllLiteralString(key, codec.RunPrefix)
 	if strings.HasPrefix(key, f.prefix) || strings.HasPrefix(owner, f.prefix) {
 		_, err = f.out.Write(line)
 	}

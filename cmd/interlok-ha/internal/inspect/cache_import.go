@@ -21,8 +21,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
-	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 const (
@@ -180,7 +181,7 @@ func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 		return err
 	}
 
-	lost, shared, damage := (&cache.Maps{MessageID: mirror.ID}).Salvage(in, log.Terms, log.Seq)
+	lost, shared, damage := (&cache.Maps{MessageID: codec.ID}).Salvage(in, log.Terms, log.Seq)
 	if readErr, isUnreadable := errors.AsType[*fs.PathError](damage); isUnreadable {
 		return unreadableError(readErr, len(lost))
 	}
@@ -319,6 +320,6 @@ func (i *importer) restore(ctx context.Context, s cache.Salvaged) error {
 
 // isRun reports whether a value is the main record of a workflow's run.
 func isRun(value []byte) bool {
-	m, err := mirror.Unmarshal(value)
-	return err == nil && m.Flow() && !mirror.IsPart(m.ID)
+	m, err := codec.Decode(value)
+	return err == nil && m.Kind() == record.Run
 }

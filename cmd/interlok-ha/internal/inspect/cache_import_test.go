@@ -22,6 +22,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -137,9 +138,9 @@ func TestImportOfADamagedFileWritesTheRestAndNamesTheOutdatedEntry(t *testing.T)
 }
 
 func TestImportNamesARunThatIsFurtherInTheFile(t *testing.T) {
-	const key = mirror.RunPrefix + "job/1"
+	const key = codec.RunPrefix + "job/1"
 	runAt := func(step string) []byte {
-		m := mirror.Message{ID: key, State: mirror.InFlight, Payload: []byte(mirror.FlowMark + "1}" + step)}
+		m := mirror.Message{ID: key, State: mirror.InFlight, Payload: []byte(codec.FlowMark + "1}" + step)}
 		value, err := m.MarshalBinary()
 		must(t, err)
 		return value

@@ -7,7 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // listEffectsOfOpenParts prints the completed effects that a corrected retry lets run again. A message lists only the
@@ -19,7 +19,7 @@ func (in *Inspector) listEffectsOfOpenParts(ctx context.Context, c *adminclient.
 	}
 
 	for _, part := range m.Effects {
-		prefix := ledger.InnerPrefix(part.Name, part.ID)
+		prefix := record.InnerPrefix(part.Name, part.ID)
 		for _, e := range m.Effects {
 			if e.State == "completed" && strings.HasPrefix(e.ID, prefix) {
 				in.NoteAlways(fmt.Sprintf("if item %s of %q in %s has changed, its completed effect %q runs again "+

@@ -11,7 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // ErrFull is the error for a further record in flight beyond Cluster.MaxInFlight.
@@ -31,19 +33,16 @@ type Cluster struct {
 	undo     []change // what is not committed, the oldest first
 }
 
-// stored is a record whose journal is encoded, as in the cache.
+// stored is a record in the form in which the cache has it. The zero value stands for none.
 type stored struct {
-	ledger.Record
-	journal []byte
-	at      time.Time
+	value []byte
+	// decoded is for the readers that change nothing.
+	decoded    record.Record
+	isInFlight bool
+	at         time.Time
 }
 
-// isInFlight reports whether the record counts as in flight, which that of a parcel never does.
-func (s stored) isInFlight() bool {
-	return s.State == ledger.StateInFlight && (s.Report == nil || s.Report.PartOf == "")
-}
-
-// change has the state of a key before a write. Its record has the state StateNew if the key did not exist.
+// change has the state of a key before a write.
 type change struct {
 	key    string
 	before stored
@@ -73,7 +72,7 @@ func (c *Cluster) Promote(lose bool) *Store {
 }
 
 // Records returns all records.
-func (c *Cluster) Records() (all []ledger.Record) {
+func (c *Cluster) Records() (all []record.Record) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, key := range slices.Sorted(maps.Keys(c.records)) {
@@ -82,37 +81,27 @@ func (c *Cluster) Records() (all []ledger.Record) {
 	return all
 }
 
-// set stores a record, or removes it if it has StateNew, and updates the count of those in flight.
+// set stores a record, or removes it if it is the zero value, and updates the count of those in flight.
 func (c *Cluster) set(key string, s stored) {
-	if c.records[key].isInFlight() {
+	if c.records[key].isInFlight {
 		c.inFlight--
 	}
-	if s.isInFlight() {
+	if s.isInFlight {
 		c.inFlight++
 	}
 	c.records[key] = s
-	if s.State == ledger.StateNew {
+	if s.value == nil {
 		delete(c.records, key)
 	}
 }
 
-func (c *Cluster) load(key string) ledger.Record {
+func (c *Cluster) load(key string) record.Record {
 	s, ok := c.records[key]
 	if !ok {
-		return ledger.Record{Key: key}
+		return record.Record{Key: key}
 	}
-	r := s.Record
-	j, err := ledger.ParseJournal(s.journal)
-	r.Journal = j
-	r.Delivered = err == nil
-	if r.Report != nil {
-		r.Report = new(*r.Report)
-	}
-	if s.AsReport {
-		r.AsReport = false
-		r.Journal = s.Journal
-		r.Earlier = r.Report.Producers()
-	}
+
+	r := codec.Load(key, s.value)
 	r.Age = time.Since(s.at)
 	return r
 }
@@ -121,6 +110,7 @@ func (c *Cluster) load(key string) ledger.Record {
 type Store struct {
 	cluster *Cluster
 	deposed atomic.Bool
+	buffer  []byte // reused for the bytes of each journal
 }
 
 // Lock implements [ledger.Store].
@@ -130,37 +120,27 @@ func (s *Store) Lock() { s.cluster.mu.Lock() }
 func (s *Store) Unlock() { s.cluster.mu.Unlock() }
 
 // Load implements [ledger.Store].
-func (s *Store) Load(key string) ledger.Record { return s.cluster.load(key) }
+func (s *Store) Load(key string) record.Record { return s.cluster.load(key) }
 
 // Peek implements [ledger.Store].
-func (s *Store) Peek(key string) ledger.Record { return s.cluster.load(key) }
+func (s *Store) Peek(key string) record.Record { return s.cluster.load(key) }
 
 // Save implements [ledger.Store].
-func (s *Store) Save(r *ledger.Record) error {
-	record := *r
-	record.Journal = ledger.Journal{}
-	record.Steps = nil
-	record.Repeated = r.AllRepeated()
-	if r.Report != nil {
-		record.Report = new(*r.Report)
-		record.Report.Steps = slices.Clone(r.Report.Steps)
+func (s *Store) Save(r *record.Record) error {
+	var envelope codec.Envelope
+	if loaded, ok := r.Stored.(*codec.Envelope); ok {
+		envelope = *loaded
 	}
-
-	if r.AsReport {
-		record.Source = r.Source
-		record.Tries = r.Tries
-		return s.write(r.Key, stored{record, nil, time.Now()})
+	if envelope.Attempts != r.Attempts {
+		envelope.Started = time.Now().UnixMilli()
 	}
-	return s.write(r.Key, stored{record, r.Journal.Append(nil), time.Now()})
-}
+	envelope.SetRecord(r, &s.buffer)
 
-// SaveEnd implements [ledger.Store].
-func (s *Store) SaveEnd(r *ledger.Record) error {
-	ended := s.cluster.records[r.Key]
-	ended.State = r.State
-	ended.Error = r.Error
-	ended.at = time.Now()
-	return s.write(r.Key, ended)
+	value, err := envelope.MarshalBinary()
+	if err != nil {
+		return err
+	}
+	return s.write(r.Key, stored{value, codec.Load(r.Key, value), envelope.StaysInFlight(), time.Now()})
 }
 
 // Remove implements [ledger.Store].
@@ -170,7 +150,7 @@ func (s *Store) Remove(key string) { _ = s.write(key, stored{}) } // a deposed m
 func (s *Store) write(key string, next stored) error {
 	c := s.cluster
 	before := c.records[key]
-	entersFlight := next.isInFlight() && !before.isInFlight()
+	entersFlight := next.isInFlight && !before.isInFlight
 	switch {
 	case c.master != s:
 		return ledger.ErrNotMaster
@@ -212,24 +192,32 @@ func (s *Store) Lease() time.Duration {
 }
 
 // InFlight implements [ledger.Store].
-func (s *Store) InFlight(workflow string) iter.Seq[ledger.Record] {
+func (s *Store) InFlight(workflow string) iter.Seq[record.Record] {
 	s.Lock()
 	defer s.Unlock()
 
-	var all []ledger.Record
-	for key, r := range s.cluster.records {
-		if r.isInFlight() && r.Workflow == workflow {
-			all = append(all, s.cluster.load(key))
+	var all []record.Record
+	for _, r := range s.cluster.records {
+		if r.isInFlight && r.decoded.Workflow == workflow {
+			r.decoded.Age = time.Since(r.at)
+			all = append(all, r.decoded)
 		}
 	}
-	slices.SortFunc(all, func(a, b ledger.Record) int { return cmp.Compare(a.Key, b.Key) })
+	slices.SortFunc(all, func(a, b record.Record) int { return cmp.Compare(a.Key, b.Key) })
 	return slices.Values(all)
 }
 
+// Suspects implements [ledger.Store].
+func (s *Store) Suspects(bool) (keys []string, isComplete bool) {
+	s.Lock()
+	defer s.Unlock()
+	return slices.Sorted(maps.Keys(s.cluster.records)), true
+}
+
 // Finished implements [ledger.Store].
-func (s *Store) Finished(_ int, _ string, visit func(*ledger.Record)) (next string) {
+func (s *Store) Finished(_ int, _ string, visit func(*record.Record)) (next string) {
 	for _, r := range s.cluster.Records() {
-		if r.State != ledger.StateInFlight {
+		if !r.Stage().IsInFlight() {
 			visit(&r)
 		}
 	}

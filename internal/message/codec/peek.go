@@ -1,0 +1,135 @@
+package codec
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+)
+
+// The functions of this file read one fact of a value, and allocate nothing.
+
+// ID returns the id of the message that is encoded in b, or nil if b is no message. It decodes nothing else, and the
+// result shares the memory of b.
+func ID(b []byte) []byte {
+	id, _ := cutID(b)
+	return id
+}
+
+// WorkflowOf is like [ID] for the name of the message's workflow.
+func WorkflowOf(b []byte) []byte {
+	_, rest := cutID(b)
+	name, _ := cutText(rest, 0)
+	return name
+}
+
+// StateOf returns the state of the envelope in b, or 0 if b is none.
+func StateOf(b []byte) State {
+	if ID(b) == nil {
+		return 0
+	}
+	return State(b[stateOffset])
+}
+
+// FlowPayload is like [ID] for the payload of a run or a note. It returns nil for any other value.
+func FlowPayload(b []byte) (payload []byte) {
+	id, rest := cutID(b)
+	if !bytes.HasPrefix(id, []byte(RunPrefix)) && !bytes.HasPrefix(id, []byte(NotePrefix)) {
+		return nil
+	}
+
+	for range 4 { // workflow, step and error come first
+		payload, rest = cutText(rest, 0)
+	}
+	if !bytes.HasPrefix(payload, []byte(FlowMark)) {
+		return nil
+	}
+	return payload
+}
+
+// IsDropped reports whether a value is a message whose failure has the reason record.Dropped.
+func IsDropped(b []byte) bool { return string(errorOf(b)) == wordings[record.Dropped].before }
+
+// IsStranded is like [record.Record.IsStranded] for a value.
+func IsStranded(b []byte) bool {
+	if StateOf(b) != Failed {
+		return false
+	}
+
+	m, ok := skim(b)
+	return ok && m.stranded && string(errorOf(b)) != cancelledText
+}
+
+// MayNeedOperator is true for each message that has a [record.Concern], and false for most others.
+func MayNeedOperator(b []byte) bool {
+	m, ok := skim(b)
+	hasNote := m.journalFlags()&(flagLoose|flagOverruled|flagSetAside) != 0
+	hasFailed := m.State == Failed && (m.journal != nil || m.stranded)
+	return ok && (hasNote || hasFailed)
+}
+
+// Outline returns the outline of the message in flight in a value. That has the stage, the numbers, the times and the
+// story, but no texts and no lists. The result has record.StageNew for any other value.
+func Outline(b []byte) record.Record {
+	m, ok := skim(b)
+	if !ok || m.State != InFlight {
+		return record.Record{}
+	}
+
+	r := record.New(m.Kind(), "", "", m.Stage())
+	r.Attempts = m.Attempts
+	r.Began = m.Started
+	if j, err := parseJournal(reader{rest: m.journal, skims: true}); err == nil {
+		r.Journal = j
+		r.EncodedStory = m.story
+	} else {
+		m.inferJournal(&r)
+	}
+	return r
+}
+
+// skim is like Decode for a message, but leaves all strings and lists empty. ok is false for any other value.
+func skim(b []byte) (m Envelope, ok bool) {
+	if ID(b) == nil || FlowPayload(b) != nil {
+		return m, false
+	}
+
+	c := cursor{buf: b[stateOffset:], decoding: true, skims: true}
+	m.fields(&c)
+	return m, c.err == nil
+}
+
+// errorOf is like [ID] for the error of a message.
+func errorOf(b []byte) (text []byte) {
+	_, rest := cutID(b)
+	for range 3 { // The workflow and the step come first.
+		text, rest = cutText(rest, 0)
+	}
+	return text
+}
+
+// cutID returns the id of the message that is encoded in b, and the bytes after it. Both are nil if b is no message.
+func cutID(b []byte) (id, rest []byte) {
+	isMessage := len(b) >= 4 && b[0] == mark0 && b[1] == mark1
+	if !isMessage || b[2] != version {
+		return nil, nil
+	}
+	return cutText(b[4:], 3) // attempts, started and updated come first
+}
+
+// cutText skips the given count of numbers, and returns the text that follows them.
+func cutText(b []byte, numbers int) (text, rest []byte) {
+	var size uint64
+	for range numbers + 1 {
+		var n int
+		size, n = binary.Uvarint(b)
+		if n <= 0 {
+			return nil, nil
+		}
+		b = b[n:]
+	}
+	if size > uint64(len(b)) {
+		return nil, nil
+	}
+	return b[:size], b[size:]
+}

@@ -1,0 +1,170 @@
+package codec
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+)
+
+// A Story has these bytes. Numbers and texts are as in a Journal.
+//
+//	attempts     a count, and for each:
+//	  number, began, ended, omitted: numbers
+//	  instance, error: texts
+//	  acts       a count, and for each:
+//	    state    number: 0 no outcome, 1 failed, 2 completed, 3 permanent, 4 skipped;
+//	             plus 8 for a step, 16 if repeated
+//	    name, id, error: texts
+//	producers    like acts
+//	flags        number, left out if it is 0: 1 the story was dropped before, 2 it uses spare memory
+//
+// An empty value stands for a story that was dropped. Readers skip further bytes and flags, because later versions may
+// add some.
+const (
+	storyDropped = 1
+	storySpare   = 2
+
+	actOutcomeMask = 7
+	actIsStep      = 8
+	actRepeated    = 16
+)
+
+var actOutcomes = [actOutcomeMask + 1]record.Outcome{
+	"", record.Failed, record.Completed, record.Permanent, record.Skipped,
+}
+
+// EncodeStory returns a story in the form of record.Record.EncodedStory.
+func EncodeStory(s *record.Story) []byte { return encodeStory(s, 0) }
+
+// StoryOf returns the history of a message's attempts.
+func StoryOf(r *record.Record) record.Story { return r.CompleteStory(parseStory(r.EncodedStory)) }
+
+// Story returns the encoded history of the message's attempts. It is empty if none is stored.
+func (m *Envelope) Story() []byte { return m.story }
+
+// SetStory replaces the encoded history of the message's attempts.
+func (m *Envelope) SetStory(encoded []byte) { m.story = encoded }
+
+// DropStory replaces the history of the message's attempts, if it has one, by a mark that says that it was dropped.
+func (m *Envelope) DropStory() {
+	if len(m.story) > 0 {
+		m.story = []byte{}
+	}
+}
+
+func encodeStory(s *record.Story, flags uint64) []byte {
+	b := binary.AppendUvarint(make([]byte, 0, 128), uint64(len(s.Attempts)))
+	for _, a := range s.Attempts {
+		for _, n := range []int64{int64(a.Number), a.Began, a.Ended, int64(a.Omitted)} {
+			b = binary.AppendUvarint(b, uint64(n))
+		}
+		b = appendActs(appendText(appendText(b, a.Instance), a.Error), a.Acts)
+	}
+	b = appendActs(b, s.Producers)
+
+	flags |= flagIf(s.Dropped, storyDropped)
+	if flags != 0 {
+		b = binary.AppendUvarint(b, flags)
+	}
+	return b
+}
+
+func appendActs(b []byte, acts []record.Act) []byte {
+	b = binary.AppendUvarint(b, uint64(len(acts)))
+	for _, a := range acts {
+		outcome := uint64(slices.Index(actOutcomes[:], a.Outcome))
+		b = binary.AppendUvarint(b, outcome|flagIf(a.IsStep, actIsStep)|flagIf(a.Repeated, actRepeated))
+		b = appendText(appendText(appendText(b, a.Name), a.ID), a.Error)
+	}
+	return b
+}
+
+// parseStory decodes Record.EncodedStory. A damaged value counts as empty, because it must not keep its message from
+// running.
+func parseStory(b []byte) record.Story {
+	s, _ := parseStoryWithFlags(b)
+	return s
+}
+
+func parseStoryWithFlags(b []byte) (s record.Story, flags uint64) {
+	if len(b) == 0 {
+		return record.Story{Dropped: b != nil}, 0
+	}
+
+	r := reader{rest: b}
+	for n := r.count(); n > 0 && !r.damaged; n-- {
+		var a record.Attempt
+		a.Number = uint32(r.number())
+		a.Began = int64(r.number())
+		a.Ended = int64(r.number())
+		a.Omitted = int(r.number())
+		a.Instance = string(r.text())
+		a.Error = string(r.text())
+		a.Acts = r.acts()
+		s.Attempts = append(s.Attempts, a)
+	}
+	s.Producers = r.acts()
+
+	if len(r.rest) > 0 {
+		flags = r.number()
+		s.Dropped = flags&storyDropped != 0
+	}
+
+	if r.damaged {
+		return record.Story{}, 0
+	}
+	return s, flags
+}
+
+func (r *reader) acts() (all []record.Act) {
+	for n := r.count(); n > 0 && !r.damaged; n-- {
+		state := r.number()
+		all = append(all, record.Act{
+			Outcome:  actOutcomes[state&actOutcomeMask],
+			IsStep:   state&actIsStep != 0,
+			Repeated: state&actRepeated != 0,
+			Name:     string(r.text()),
+			ID:       string(r.text()),
+			Error:    string(r.text()),
+		})
+	}
+	return all
+}
+
+// SpareStory marks an encoded story as one that uses spare memory, which the store may reclaim at any time. Unless
+// whole is true, it keeps only the last attempt, and the last one in which an effect or a step has failed. If there is
+// no such failure, it returns nil.
+func SpareStory(encoded []byte, whole bool) []byte {
+	s := parseStory(encoded)
+	var lastFailed uint32
+	for _, a := range s.Attempts {
+		if slices.ContainsFunc(a.Acts, hasOwnError) {
+			lastFailed = a.Number
+		}
+	}
+	if lastFailed == 0 {
+		return nil
+	}
+
+	if !whole {
+		count := len(s.Attempts)
+		last := s.Last().Number
+		isDispensable := func(a record.Attempt) bool { return a.Number != lastFailed && a.Number != last }
+		s.Attempts = slices.DeleteFunc(s.Attempts, isDispensable)
+		s.Dropped = s.Dropped || len(s.Attempts) < count
+	}
+	return encodeStory(&s, storySpare)
+}
+
+// IsSpareStory reports whether an encoded story is a result of [SpareStory].
+func IsSpareStory(encoded []byte) bool {
+	_, flags := parseStoryWithFlags(encoded)
+	return flags&storySpare != 0
+}
+
+// hasOwnError reports whether an act has an error that only the story keeps. The journal has the permanent errors of
+// effects.
+func hasOwnError(a record.Act) bool {
+	return a.Error != "" && (a.IsStep || a.Outcome != record.Permanent)
+}
