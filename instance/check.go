@@ -68,8 +68,8 @@ type chosenInterface struct {
 	err error
 }
 
-// chooseInterfaces looks up the interfaces that the settings name for heartbeats.
-func chooseInterfaces(s *config.Settings) (list []chosenInterface) {
+// chooseInterfaces looks up the interfaces that the settings name for heartbeats. It disregards the addresses in never.
+func chooseInterfaces(s *config.Settings, never ...netip.Addr) (list []chosenInterface) {
 	group, port := protocolOf(s).Group()
 	usesTCP := s.Design == config.Design33 && s.Ping.Mode == config.SocketTCP
 	if !group.IsValid() || usesTCP || s.Network.Interface == "" {
@@ -77,13 +77,14 @@ func chooseInterfaces(s *config.Settings) (list []chosenInterface) {
 	}
 
 	for _, name := range mcast.Names(s.Network.Interface) {
-		found, err := mcast.Choose(group, port, name, endpoint.Floating(s)...)
+		found, err := mcast.Choose(group, port, name, never...)
 		list = append(list, chosenInterface{found, err})
 	}
 	return list
 }
 
-// checkInterfaces returns an error if the settings name interfaces, and none of them can be used.
+// checkInterfaces returns an error if the settings name interfaces, and none of them can be used. A floating address
+// counts here, because the check of failover.address has the better message for a machine that owns it.
 func checkInterfaces(s *config.Settings) (err error) {
 	for _, chosen := range chooseInterfaces(s) {
 		if chosen.err == nil {
@@ -155,7 +156,7 @@ func CheckHere(s *config.Settings) (warnings []setting.Warning) {
 		warn(err != nil, p.key, "on this machine every call would fail: %v", err)
 	}
 
-	interfaces := chooseInterfaces(s)
+	interfaces := chooseInterfaces(s, endpoint.Floating(s)...)
 	hasInterface := checkInterfaces(s) == nil
 	for _, chosen := range interfaces {
 		warn(chosen.err != nil && hasInterface, "failover.interface",

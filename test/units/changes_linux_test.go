@@ -96,7 +96,10 @@ func TestChangeUnits(t *testing.T) {
 	m.Do("sh", "-c", "echo failover.retries=many >>"+settingsFile)
 	status := statusOf(m)
 	m.Do("sed", "-i", "/=many/d", settingsFile)
-	c.obey(m, findings.Whole(status.Advice...), `interlok-ha config check [\w/.-]+`)
+	check := regexp.MustCompile(`interlok-ha config check [\w/.-]+`).FindString(findings.Whole(status.Advice...))
+	if out, err := m.Run("sh", "-c", check); err == nil || !strings.Contains(out, "it is not prepared") {
+		t.Errorf("the advised %q ends with %v and prints %s, want an error for store.service", check, err, out)
+	}
 	m.Do("sh", "-ec", "systemctl stop interlok-ha; test -e /run/web.saved; systemctl is-active store")
 
 	// What the instance's unit needs does not leave with the first unit.

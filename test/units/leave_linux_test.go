@@ -116,7 +116,7 @@ func TestLeave(t *testing.T) {
 
 	// The master stays while the service fails on its successor.
 	b.Do("touch", "/run/broken")
-	a.types(fails, "interlok-ha leave --yes", "stays a member.*does not work on m2")
+	a.types(fails, "interlok-ha leave --yes", "stays a member.*failed to start on m2")
 	a.awaits("systemctl is-active shop")
 	b.types(ok, "rm /run/broken; interlok-ha resume", "")
 	lab.Wait(t, "b can take over", soon, func() bool { return hasSuccessor(a.Machine) })

@@ -60,7 +60,7 @@ func (c *Control) WatchSwitchover() func(ctx context.Context, successor string) 
 		if nextMaster != "" {
 			fate += "; " + nextMaster + " has taken over"
 		}
-		return apierror.New(admin.KindRefused, "the service does not work on "+successor+fate, hint)
+		return apierror.New(admin.KindRefused, "the switchover has failed"+fate, hint)
 	}
 }
 
