@@ -8,6 +8,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/failure"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // Errors that callers can test for with errors.Is.
@@ -28,7 +30,7 @@ var (
 	ErrUnknown = errors.New("the run is not known")
 
 	// ErrCancelled is returned by the steps and waits of a cancelled run; see [ReturnCancelled].
-	ErrCancelled = errors.New(flowapi.CancelledText)
+	ErrCancelled = errors.New(codec.WordRun(record.RunCancelled))
 
 	// ErrSuspended is returned by Step and Sleep when the workflow's function has to return, for example for a handover
 	// or a long wait. No further step runs in this call, and what the function returns is ignored.

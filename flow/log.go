@@ -4,6 +4,8 @@ import (
 	"log/slog"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // logGivenUp logs that the run of a task stops until an operator retries it.
@@ -19,7 +21,7 @@ func (a *attempt) logFailure(r flowapi.Report) {
 	case r.Op == flowapi.OpGiveUp:
 		logGivenUp(a.task, r.Error)
 		return
-	case r.Op != flowapi.OpFail, r.Error == flowapi.CancelledText:
+	case r.Op != flowapi.OpFail, codec.RunReasonOf(r.Error) == record.RunCancelled:
 		return
 	case r.Step != "":
 		level = slog.LevelWarn

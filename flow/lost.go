@@ -7,6 +7,8 @@ import (
 	"reflect"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // lostPrefix begins the placeholder that is stored for a completed step whose result cannot be stored.
@@ -57,5 +59,5 @@ func decodeStep[T any](slot string, b json.RawMessage) (v T, err error) {
 	_ = json.Unmarshal(b, &lost) // the advice holds without the reason too
 	return v, fmt.Errorf("%s%s: mend its result and retry the run, which calls it again with the same key; "+
 		"or make it return struct{} and retry the run, which goes on without the result",
-		lost.Value, flowapi.LostReason)
+		lost.Value, codec.WordRun(record.LostResult))
 }

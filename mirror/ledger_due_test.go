@@ -146,7 +146,8 @@ func TestSearchForWhatIsSetAsideDecodesNoOtherMessage(t *testing.T) {
 		allocations := testing.AllocsPerRun(3, func() { keys, _ = store.Suspects(true) })
 		slices.Sort(keys)
 		if !slices.Equal(keys, []string{"given up", "given up elsewhere"}) || allocations > 50 {
-			t.Errorf("the search finds %q with %v allocations, want the two that are given up with 50 at most", keys, allocations)
+			t.Errorf("the search finds %q with %v allocations, want the two that are given up with 50 at most",
+				keys, allocations)
 		}
 	})
 }

@@ -88,7 +88,8 @@ func TestNextAttemptKeepsWhatIsStored(t *testing.T) {
 	want := stored
 	want.Workflow, want.Step, want.Attempts = "orders", "orders", 3
 	want.Steps = []Step{{"mail", profiler.Producer, profiler.Failed, 2, 1}}
-	want.Started, want.Updated, want.Epoch, want.Begun, want.private = got.Started, got.Updated, 1, got.Begun, got.private
+	want.Started, want.Updated, want.Epoch, want.Begun = got.Started, got.Updated, 1, got.Begun
+	want.private = got.private
 	if !reflect.DeepEqual(got, want) || got.Delivered() {
 		t.Errorf("got\n%+v, want\n%+v", got, want)
 	}
@@ -114,7 +115,8 @@ func TestParcelKeepsAnEntryOfTheUser(t *testing.T) {
 
 func TestReportedMessageReplacesAnEntryOfTheUserButNoRun(t *testing.T) {
 	a, _ := pair(t)
-	run, _ := Message{ID: codec.RunPrefix + "r", State: InFlight, Payload: []byte(codec.FlowMark + "1}")}.MarshalBinary()
+	stored := Message{ID: codec.RunPrefix + "r", State: InFlight, Payload: []byte(codec.FlowMark + "1}")}
+	run, _ := stored.MarshalBinary()
 	must(t, a.named.PutInFlight(t.Context(), codec.RunPrefix+"r", run))
 	must(t, a.named.PutInFlight(t.Context(), "job", []byte("text")))
 

@@ -9,10 +9,6 @@ const (
 	lostInPython = `{"$python":"lost",`
 )
 
-// LostReason is part of the error text of a run that was given up because its code needs a step's result that could not
-// be stored. If an operator retries that run, the engine sets Outcome.Repeat, so that the step may run again.
-const LostReason = "; the step has taken effect"
-
 // IsLost reports whether the result of a step is the placeholder for a result that could not be stored.
 func IsLost(result []byte) bool {
 	return bytes.HasPrefix(result, []byte(LostInGo)) || bytes.HasPrefix(result, []byte(lostInPython))

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -142,7 +144,7 @@ func (t *term) beginAttempt(r *run, w *worker) *attempt {
 	task.AnySleep = rec.AnySleep || !rec.ASCIIKeys // a run stored without ASCIIKeys began without that check
 
 	for slot, o := range task.Steps {
-		if o.Error == flowapi.CancelledText {
+		if codec.RunReasonOf(o.Error) == record.RunCancelled {
 			a.noteCancelled(slot)
 		}
 	}

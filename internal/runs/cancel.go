@@ -11,6 +11,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // Cancel ends a run that is running or was given up, and its children. The context of a step in progress ends. If the
@@ -152,7 +154,7 @@ func (t *term) beginCancelling(r *run, rec *Record, stopped bool) error {
 // example that a compensation has failed, the outcome includes that text.
 func cancelledOutcome(failure string) flowapi.Outcome {
 	o := flowapi.Outcome{State: flowapi.Cancelled, Error: "it was cancelled"}
-	if saysMoreThanCancelled(failure) {
+	if codec.SaysMoreThanCancelled(failure) {
 		o.Error += ", and has ended with: " + errorText(failure)
 	}
 	return o
@@ -188,8 +190,8 @@ func (t *term) raiseCancel(a *attempt, slot string) flowapi.Answer {
 		return flowapi.Answer{}
 	}
 
-	s.permanentError = flowapi.Outcome{State: flowapi.Failed, Error: flowapi.CancelledText}
-	t.fail(a, flowapi.Report{Step: slot, Permanent: true}, flowapi.CancelledText)
+	s.permanentError = flowapi.Outcome{State: flowapi.Failed, Error: codec.WordRun(record.RunCancelled)}
+	t.fail(a, flowapi.Report{Step: slot, Permanent: true}, codec.WordRun(record.RunCancelled))
 	a.noteCancelled(slot)
 	return flowapi.Answer{Proceed: true, Outcome: s.permanentError}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
@@ -79,9 +78,9 @@ func (cfg *Config) admitRun(why *admin.Error) finding.Part {
 	return func(d *finding.Draft) {
 		const limit = "failover.cache.max.in.flight"
 		switch in := &cfg.Install; {
-		case strings.HasSuffix(why.Mend, "failover.cache.max.bytes"):
+		case errors.Is(why, cache.ErrNoMemory):
 			in.DoubleCache(d)
-		case strings.HasSuffix(why.Mend, limit):
+		case errors.Is(why, cache.ErrFull):
 			d.Remedy("To allow twice as many, set %v on each machine.", in.Value(limit, 2*in.MaxInFlight)).
 				With(in.Restart(finding.EachMachine))
 		default:

@@ -19,7 +19,7 @@ func TestFindings(t *testing.T) {
 func exampleFindings(target shell.Target) []admin.Finding {
 	cfg := Config{Target: target, Instance: "a", Install: findings.Packaged}
 	at := time.Date(2030, 1, 1, 3, 0, 0, 0, time.UTC)
-	full := &admin.Error{Detail: "too many entries are in flight", Mend: "raise failover.cache.max.in.flight"}
+	full := &admin.Error{Detail: "too many entries are in flight", Err: cache.ErrFull}
 	waiting := cfg.finish(blockedFinding("orders", at))
 	waiting.Code = adviceRunsWait
 	held := holdup{workflow: "board", keys: 1, waiting: 7, id: "api-17", behind: 7}

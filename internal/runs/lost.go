@@ -1,6 +1,10 @@
 package runs
 
-import "github.com/interlok-ha/interlok-ha/internal/flowapi"
+import (
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+)
 
 // markRepeats marks the completed steps that the program may run again. If the result of a step could not be stored,
 // the journal has a placeholder, and a run that later needs the result is given up. When an operator then retries the
@@ -15,7 +19,7 @@ func markRepeats(events []Event, outcomes map[string]flowapi.Outcome) {
 		case e.Type == EventCompleted:
 			delete(repeats, e.Step)
 		case e.Type == flowapi.GivenUp:
-			needed = isAboutLostResult(e.Error)
+			needed = codec.RunReasonOf(e.Error) == record.LostResult
 		case e.Type == EventRetried && needed:
 			needed = false
 			for slot := range repeats {

@@ -9,6 +9,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // Retry resumes a run that has failed, was given up or was cancelled, together with the children that it still needs.
@@ -189,4 +191,17 @@ func (t *term) lateAttemptOf(key string) *attempt {
 // refuse returns the API error for an operation that the state of a run does not allow.
 func refuse(key string, rec *Record, why string) error {
 	return apierror.New(admin.KindRefused, fmt.Sprintf("the run %q has the state %s: %s", key, rec.State, why), "")
+}
+
+// acceptAdvice switches off the check of the workflow's code for which a run was given up, when an operator retries it.
+func (r *Record) acceptAdvice() {
+	switch codec.RunReasonOf(r.Message.Error) {
+	case record.ChangedCode:
+		r.Code = flowapi.AnyCode
+	case record.ChangedPosition:
+		r.ByPosition = true
+	case record.ChangedSleep:
+		r.AnySleep = true
+	default:
+	}
 }

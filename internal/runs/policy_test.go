@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/interlok-ha/interlok-ha/flow"
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/effort"
 	"github.com/interlok-ha/interlok-ha/test/findings"
@@ -321,7 +321,7 @@ func TestRetryLeavesTheChildOfARunThatHasCompensated(t *testing.T) {
 }
 
 func TestCancelIsKeptOnlyAfterACompensation(t *testing.T) {
-	cancel := Event{Type: EventError, Step: "ship#1", Permanent: true, Error: flowapi.CancelledText}
+	cancel := Event{Type: EventError, Step: "ship#1", Permanent: true, Error: codec.WordRun(record.RunCancelled)}
 	step, retry := Event{Type: EventCompleted, Step: "refund#1"}, Event{Type: EventRetried}
 	if !KeepsCancel([]Event{cancel, step, retry}) {
 		t.Error("a compensated run is said to go on")

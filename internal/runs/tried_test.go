@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 func TestSuccessorReceivesTheCallsWithoutAnOutcome(t *testing.T) {
@@ -34,7 +36,8 @@ func TestRetryAcceptsWhatItsAdviceSays(t *testing.T) {
 	a.work(flowapi.Workflow{Name: "w"})
 	a.start("1")
 	task := <-a.tasks
-	for i, why := range []string{"another reason", flowapi.PositionAdvice, flowapi.SleepAdvice} {
+	position, sleep := codec.WordRun(record.ChangedPosition), codec.WordRun(record.ChangedSleep)
+	for i, why := range []string{"another reason", position, sleep} {
 		a.report(task, flowapi.Report{Op: flowapi.OpGiveUp, Error: why})
 		if err := a.Retry(t.Context(), named("1")); err != nil {
 			t.Fatal(err)

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // unhandledErrors has the steps that have failed permanently and that a retry runs again, with the times of their
@@ -140,7 +142,7 @@ func KeepsCancel(events []Event) bool {
 	for _, e := range events {
 		scope.note(&e)
 		switch {
-		case e.Type == EventError && e.Error == flowapi.CancelledText:
+		case e.Type == EventError && codec.RunReasonOf(e.Error) == record.RunCancelled:
 			cancelled[e.Step] = true
 		case e.Type == EventRetried:
 			withdraw()

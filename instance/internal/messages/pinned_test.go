@@ -56,7 +56,8 @@ func TestStoredValuesAreShownAsPinned(t *testing.T) {
 					if isRecording {
 						e.Shown[at] = got
 					} else if !bytes.Equal(got, e.Shown[at]) {
-						t.Errorf("%q of %s at the age %v:\n got %s\nwant %s", e.Key, pinned.Origin, age, got, e.Shown[at])
+						t.Errorf("%q of %s at the age %v:\n got %s\nwant %s",
+							e.Key, pinned.Origin, age, got, e.Shown[at])
 					}
 				}
 			}

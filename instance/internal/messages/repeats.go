@@ -8,6 +8,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/runs"
 )
 
@@ -85,7 +86,7 @@ func (t *repeatFinder) noteEvent(e *runs.Event) bool {
 		t.interrupted = true
 	case e.Type == runs.EventInDoubt && !t.tried[e.Step]:
 		t.tried[e.Step] = true
-	case e.Step == "", e.Error == flowapi.CancelledText:
+	case e.Step == "", codec.RunReasonOf(e.Error) == record.RunCancelled:
 		return false // a cancel is raised in place of the step
 	case e.Type == runs.EventCompleted, e.Type == runs.EventError, e.Type == runs.EventInDoubt:
 		return t.noteTry(e.Step)

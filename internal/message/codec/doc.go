@@ -7,6 +7,4 @@
 //
 // Decoding has two levels, because a list reads a million values. [Decode] returns the [Envelope], which is cheap, and
 // has the kind and the stage. [Envelope.Record] decodes the rest.
-//
-// To store a further fact about a delivery, add a field to record.Journal, and a flag to journal.go.
 package codec

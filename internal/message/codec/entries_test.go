@@ -12,7 +12,10 @@ import (
 func TestCheckpointIsDecodedAsItWasEncoded(t *testing.T) {
 	for _, p := range []record.Checkpoint{
 		{Name: "post", Last: 1, Open: []record.OpenPart{}},
-		{Name: "<\"é\n", Last: 9, Sum: 5, Open: []record.OpenPart{{2, 0, 7}, {9, math.MaxUint64}}, Repeated: 3, Ended: true},
+		{
+			Name: "<\"é\n", Last: 9, Sum: 5, Repeated: 3, Ended: true,
+			Open: []record.OpenPart{{2, 0, 7}, {9, math.MaxUint64}},
+		},
 	} {
 		if got, err := ParseCheckpoint(encodeCheckpoint(&p)); err != nil || !reflect.DeepEqual(*got, p) {
 			t.Errorf("%s is decoded as %+v with the error %v, want %+v", encodeCheckpoint(&p), got, err, p)

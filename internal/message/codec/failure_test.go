@@ -29,3 +29,16 @@ func TestReasonsOfWrappedErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestReasonsOfRuns(t *testing.T) {
+	for text, want := range map[string]record.RunReason{
+		"the run is being cancelled":                         record.RunCancelled,
+		"ship: the run is being cancelled":                   record.RunsOwnError,
+		"no JSON; the step has taken effect, so retry it":    record.LostResult,
+		"it differs; retry the run, which accepts the sleep": record.ChangedSleep,
+	} {
+		if got := RunReasonOf(text); got != want {
+			t.Errorf("RunReasonOf(%q) = %d, want %d", text, got, want)
+		}
+	}
+}

@@ -35,7 +35,8 @@ func TestJournalKeepsItsBytes(t *testing.T) {
 	}
 
 	for _, later := range []string{"", "fields of a later release"} {
-		if got, err := parseJournal(reader{rest: []byte(storedJournal + later)}); err != nil || !reflect.DeepEqual(got, want) {
+		got, err := parseJournal(reader{rest: []byte(storedJournal + later)})
+		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, %v", got, err)
 		}
 	}

@@ -11,7 +11,9 @@ import (
 
 func TestSpareStoryKeepsTheLastFailure(t *testing.T) {
 	failed := []record.Act{{Name: "ship", Outcome: record.Failed, Error: "closed"}}
-	s := record.Story{Attempts: []record.Attempt{{Number: 1, Acts: failed}, {Number: 2, Acts: failed}, {Number: 3}, {Number: 4}}}
+	s := record.Story{Attempts: []record.Attempt{
+		{Number: 1, Acts: failed}, {Number: 2, Acts: failed}, {Number: 3}, {Number: 4},
+	}}
 
 	for whole, want := range map[bool][]uint32{true: {1, 2, 3, 4}, false: {2, 4}} {
 		encoded := SpareStory(EncodeStory(&s), whole)

@@ -62,8 +62,8 @@ func (p *Checkpoint) IsDone(number uint64) bool {
 	return number <= p.Last && !isOpen
 }
 
-// Begin sets the digest of a part that is not done. Parallel parts begin in any order, so it also lists the parts before
-// that one.
+// Begin sets the digest of a part that is not done. Parallel parts begin in any order, so it also lists the parts
+// before that one.
 func (p *Checkpoint) Begin(number, digest uint64) {
 	for p.Last < number {
 		p.Last++

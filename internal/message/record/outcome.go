@@ -57,10 +57,11 @@ func (r *Record) dropSurplus() {
 	slices.Sort(others)
 	slices.Reverse(others)
 	kept := slices.Concat(toCheck, repeated, others)[:MaxKeptEffects]
+	isSurplus := func(order int) bool { return !slices.Contains(kept, order) }
 
-	r.Effects = slices.DeleteFunc(r.Effects, func(e Effect) bool { return !slices.Contains(kept, e.Order) })
-	r.Undos = slices.DeleteFunc(r.Undos, func(u Undo) bool { return !slices.Contains(kept, u.Order) })
-	r.Checkpoints = slices.DeleteFunc(r.Checkpoints, func(p *Checkpoint) bool { return !slices.Contains(kept, p.Order) })
+	r.Effects = slices.DeleteFunc(r.Effects, func(e Effect) bool { return isSurplus(e.Order) })
+	r.Undos = slices.DeleteFunc(r.Undos, func(u Undo) bool { return isSurplus(u.Order) })
+	r.Checkpoints = slices.DeleteFunc(r.Checkpoints, func(p *Checkpoint) bool { return isSurplus(p.Order) })
 }
 
 // Reopen lets a message run again that was cancelled or has failed permanently. Effects that have failed permanently
