@@ -13,7 +13,7 @@ import (
 const profileFlushTimeout = 200 * time.Millisecond
 
 // Profile implements `interlok-ha profile`. Only the master counts the steps, so a slave requests the profile from it.
-func (a api) Profile(ctx context.Context) (admin.Profile, error) {
+func (a api) Profile(ctx context.Context, _ time.Time) (admin.Profile, error) {
 	switch st := a.Status(); {
 	case st.Master == nil:
 		return admin.Profile{}, apierror.New(admin.KindRefused,

@@ -69,6 +69,8 @@ type MessageQuery struct {
 	Deep bool
 	// OrderKey selects the runs with exactly this order key.
 	OrderKey string
+	// Label selects the messages that have exactly this label. It is written as NAME=VALUE.
+	Label string
 }
 
 // Message describes a message of the hooks, or a run of a workflow.
@@ -150,6 +152,8 @@ type Message struct {
 	EffectsInDoubt *[]MessageEffect `json:"effectsInDoubt,omitempty"`
 	// Parts counts the parts of a delivery whose handler calls profiler.Each. It is nil if none has begun.
 	Parts *delivery.PartCounts `json:"parts,omitempty"`
+	// Labels has the values of the labels that the program has attached, by their names. It is nil if there are none.
+	Labels *map[string]string `json:"labels,omitempty"`
 }
 
 // SetID sets ID, Key and IDEncoding.
@@ -245,8 +249,10 @@ type MessageEvent struct {
 	// Label is the text to show in place of Step for a wait, such as "wait for paid". In [MessageDetail].Story it has
 	// the name and the id of an effect, or says what is missing.
 	Label string `json:"label,omitempty"`
-	// Time is when the step began, by the clock of Instance. The hooks do not record it.
-	Time   *Time `json:"time,omitempty"`
+	// Time is when the step began, by the clock of Instance. A message of the hooks has the times of its steps in
+	// [MessageDetail].Story, for up to 32 steps.
+	Time *Time `json:"time,omitempty"`
+	// TookUs is how long the step took. It is 0 if the step has not ended, or its time is not known.
 	TookUs int64 `json:"tookUs,omitempty"`
 	// Until is the end of a sleep, or the time of the next try.
 	Until *Time  `json:"until,omitempty"`

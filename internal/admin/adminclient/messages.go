@@ -51,7 +51,8 @@ func (c *Client) WalkMessages(
 // messageQueryPath returns the path of a route with the filters of q, and with further parameters as for withQuery.
 func messageQueryPath(q admin.MessageQuery, route string, more ...any) string {
 	return withQuery(route, append(more, "state", q.State, "workflow", q.Workflow, "search", q.Search,
-		"olderMs", q.OlderMs, "newerMs", q.NewerMs, "phase", q.Phase, "deep", q.Deep, "orderKey", q.OrderKey)...)
+		"olderMs", q.OlderMs, "newerMs", q.NewerMs, "phase", q.Phase, "deep", q.Deep, "orderKey", q.OrderKey,
+		"label", q.Label)...)
 }
 
 // streamMessages reads a stream of messages, and returns their number. It times out only when no message has arrived

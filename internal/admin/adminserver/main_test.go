@@ -140,9 +140,9 @@ func (n *fakeNode) History(context.Context) admin.History {
 	}
 }
 
-func (*fakeNode) Profile(context.Context) (admin.Profile, error) {
+func (*fakeNode) Profile(context.Context, time.Time) (admin.Profile, error) {
 	rows := []admin.ProfileRow{{Workflow: "orders", Kind: admin.StepWorkflow, Runs: 1, MaxUs: new(int64(7))}}
-	return admin.Profile{Instance: "a", Steps: rows}, nil
+	return admin.Profile{Instance: "a", Terms: []admin.Term{}, Steps: rows}, nil
 }
 
 func (n *fakeNode) AcknowledgeAll(context.Context) ([]string, error) {

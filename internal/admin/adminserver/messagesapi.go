@@ -55,6 +55,11 @@ func messageFilters(q *admin.MessageQuery) *flag.FlagSet {
 		q.OrderKey = text
 		return flowapi.CheckOrderKey(text)
 	})
+	params.Func("label", "", func(text string) error {
+		q.Label = text
+		_, _, err := admin.SplitLabel(text)
+		return err
+	})
 
 	params.StringVar(&q.Workflow, "workflow", "", "")
 	params.StringVar(&q.Search, "search", "", "")

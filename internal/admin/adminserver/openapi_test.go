@@ -136,6 +136,14 @@ var parameters = map[string]object{
 		"description": "only runs with exactly this order key",
 		"schema":      object{"type": "string"},
 	},
+	"label": {
+		"description": "only messages with exactly this label, which is written as NAME=VALUE",
+		"schema":      object{"type": "string"},
+	},
+	"since": {
+		"description": "a duration before now such as `3h`, or a time in RFC 3339; `24h` if left out",
+		"schema":      object{"type": "string"},
+	},
 	"newerMs": {
 		"description": "only messages that were changed at most this many milliseconds ago",
 		"schema":      object{"type": "integer", "minimum": 1},
@@ -208,9 +216,14 @@ var operations = []operation{
 		summary: "List who was master when, oldest first, from the records of all reachable instances",
 		answers: map[int]any{200: admin.History{}}, tries: []try{{"/v1/history", "", 200}}},
 	{path: "/v1/profile", methods: reads,
-		summary: "Return how often and for how long each workflow and step has run since the current master took " +
-			"over. The answer is 409 if there is no master",
-		answers: map[int]any{200: admin.Profile{}}, tries: []try{{"/v1/profile", "", 200}}},
+		summary: "Return how often and for how long each workflow and step has run on all masters, in total and for " +
+			"each minute or hour",
+		params:  []string{"since"},
+		answers: map[int]any{200: admin.Profile{}},
+		tries: []try{
+			{"/v1/profile", "", 200}, {"/v1/profile?since=3h", "", 200}, {"/v1/profile?since=-3h", "", 400},
+			{"/v1/profile?since=2026-12-24T22:00:00Z", "", 200},
+		}},
 	{path: "/v1/cache", methods: reads,
 		summary: "List the caches, and how complete this instance's copies are",
 		answers: map[int]any{200: admin.CacheStats{}},
@@ -337,7 +350,8 @@ var operations = []operation{
 		path: admin.MessagesPath, methods: reads,
 		summary: "List messages and runs, the most recently changed first",
 		params: []string{
-			"messageState", "phase", "workflow", "orderKey", "search", "deep", "olderMs", "newerMs", "messageLimit",
+			"messageState", "phase", "workflow", "orderKey", "label", "search", "deep", "olderMs", "newerMs",
+			"messageLimit",
 		},
 		answers: map[int]any{200: admin.MessagePage{}},
 		tries: []try{
@@ -348,7 +362,7 @@ var operations = []operation{
 		path: admin.MessagesAll, methods: reads,
 		summary: "Stream all messages and runs, one on each line. They are unsorted unless you pass `newest`",
 		params: []string{
-			"messageState", "phase", "workflow", "orderKey", "search", "deep", "olderMs", "newerMs", "newest",
+			"messageState", "phase", "workflow", "orderKey", "label", "search", "deep", "olderMs", "newerMs", "newest",
 		},
 		answers: map[int]any{200: admin.Message{}}, kind: ndjson,
 		tries: []try{{admin.MessagesAll, "", 200}, {admin.MessagesAll + "?limit=1", "", 400}},
