@@ -44,7 +44,8 @@ The master works on while the successor catches up, or a timer's job runs.
 	})
 
 	cmd.Flags().BoolVar(&cancel, "cancel", false, "call off the handover for which this master still waits")
-	cmd.Flags().BoolVar(&noWait, "no-wait", false, "succeed once there is a new master, even if the service fails there")
+	cmd.Flags().BoolVar(&noWait, "no-wait", false,
+		"succeed once there is a new master, even if the service fails there")
 	cmd.Flags().Func("to", "`NAME` of the next master (default: the first slave in line)", func(name string) error {
 		to = name
 		if name == "" { // happens if a script passes an unset variable

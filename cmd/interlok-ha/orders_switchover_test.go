@@ -22,7 +22,10 @@ func TestSwitchoverShowsTheHealthCheckAndTheWayBack(t *testing.T) {
 	for _, c := range []struct{ status, want string }{
 		{`{"master":{"name":"a"},"service":{"state":"works","instance":"a"}}`, ""},
 		{onB + `{"state":"down","why":"b starts it"}}`, "waiting for the service: b starts it" + back},
-		{onB + `{"state":"down","healthError":"404"}}`, "waiting for the service, whose health check fails: 404" + back},
+		{
+			onB + `{"state":"down","healthError":"404"}}`,
+			"waiting for the service, whose health check fails: 404" + back,
+		},
 		{onB + `{"state":"works","instance":"b"}}`, "the service works on b; checking that it keeps working"},
 	} {
 		if got := describe(decode(c.status)); got != c.want {
