@@ -1,7 +1,10 @@
 package cache
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
@@ -11,7 +14,7 @@ import (
 
 // A diverged entry is one that a former master wrote and its successor never received. A slave sends its diverged
 // entries to its master, each as a cache name and a log record. The master appends them to its log, so that all slaves
-// receive them. This is called adopting them. A change of the user's own entries may also become current; see
+// receive them. This is called adopting them. Without a quorum a change may also become current; see
 // diverged_settle.go.
 
 // divergedAdopter is the part of a Cache that brings diverged entries into the present master's log.
@@ -23,7 +26,7 @@ type divergedAdopter struct {
 
 	adoptionEvents     [2]Event        // events to emit: one for the adopted entries, and one for the refused ones
 	appliedDiverged    int             // number of diverged changes that were applied, and are still to be reported
-	conflicts          keyList         // keys whose diverged changes could not be applied, and are still to be reported
+	losses             lossReport      // the marked entries that this instance has settled or offered
 	completionIndex    completionIndex // finds the records that have finished or removed a key
 	revivedAllDiverged bool            // reviveAllDiverged has finished in this term
 }
@@ -42,11 +45,90 @@ func (c *divergedAdopter) addPendingDiverged(all []*divergedEntry, pause func() 
 	return true
 }
 
+// sortedPendingDiverged returns the pending diverged entries in the order of their records, so that the oldest are
+// evicted first. The notes of the archive come before all others. It releases the mutex while it sorts.
+func (c *divergedAdopter) sortedPendingDiverged() []*divergedEntry {
+	type ranked struct {
+		rank  uint64
+		entry *divergedEntry
+	}
+
+	all := make([]ranked, 0, len(c.pendingDiverged))
+	for _, o := range c.pendingDiverged {
+		if o.isArchiveNote() {
+			all = append(all, ranked{0, o})
+		} else {
+			all = append(all, ranked{o.originalRecord + 1, o})
+		}
+		c.yieldLock(uint32(len(all)))
+	}
+
+	c.mu.Unlock()
+	defer c.mu.Lock()
+	slices.SortFunc(all, func(a, b ranked) int { return cmp.Compare(a.rank, b.rank) })
+
+	sorted := make([]*divergedEntry, len(all))
+	for i, r := range all {
+		sorted[i] = r.entry
+	}
+	return sorted
+}
+
+// takeBatch splits off as many diverged entries as a master adopts without releasing its lock.
+func takeBatch(all []*divergedEntry) (batch, rest []*divergedEntry) {
+	count := 0
+	for size := 0; count < min(len(all), evictionBatchSize) && size <= oplog.SegmentSize; count++ {
+		size += len(all[count].value)
+	}
+	return all[:count], all[count:]
+}
+
+// divergedOffer is the progress of a slave in sending its diverged entries on one stream. It sends one batch at a time,
+// so that it goes on receiving and acknowledging the log, and the master's commits do not wait behind the entries.
+type divergedOffer struct {
+	hasBegun bool
+	unsent   []*divergedEntry
+	lastSent divergedID
+	sentAt   time.Duration
+}
+
+// nextDivergedBatch returns the diverged entries that this slave has to send now. The callback pause may release the
+// lock. If it returns false, nextDivergedBatch gives up and returns false.
+func (c *Cache) nextDivergedBatch(pause func() bool) (batch []*divergedEntry, ok bool) {
+	offer := &c.stream.divergedOffer
+	if !offer.hasBegun {
+		offer.hasBegun = true
+		if !c.prunePendingDiverged(pause) {
+			return nil, false
+		}
+
+		sorted := c.sortedPendingDiverged()
+		if !pause() {
+			return nil, false
+		}
+		offer.unsent = sorted
+	}
+
+	// The master logs nothing for an entry that it refuses, so the wait for its answer is limited.
+	awaitsAnswer := c.pendingDiverged[offer.lastSent] != nil && c.uptime()-offer.sentAt < c.idleTimeout()/2
+	if awaitsAnswer || len(offer.unsent) == 0 {
+		return nil, true
+	}
+
+	batch, offer.unsent = takeBatch(offer.unsent)
+	offer.lastSent = batch[len(batch)-1].divergedID
+	offer.sentAt = c.uptime()
+	if len(offer.unsent) == 0 {
+		offer.unsent = nil // This frees the entries.
+	}
+	return batch, true
+}
+
 // sendDiverged sends diverged entries to the current master. They stay in pendingDiverged until the master has
 // replicated them back to this slave.
 func sendDiverged(conn *secure.Conn, all []*divergedEntry) error {
 	var b []byte
-	for _, o := range archiveNotesFirst(all) {
+	for _, o := range all {
 		next := o.append(nil)
 		if len(b) > 0 && len(b)+len(next) > oplog.SegmentSize {
 			if err := sendFrame(conn, frame.Orphans, b); err != nil {
@@ -100,8 +182,13 @@ func (c *divergedAdopter) logDiverged(all []*divergedEntry) {
 		*refused = Event{Type: EventOrphans, Count: refused.Count + 1, Detail: "refused: " + fmt.Sprintf(format, a...)}
 	}
 
-	reported := false
-	for _, o := range all {
+	for _, offered := range all {
+		// An earlier master may have marked the entry, and other goroutines may still be encoding it.
+		o := new(*offered)
+		o.isLost = false
+		o.isDoubtful = false
+		o.appliedAsRecord = 0
+
 		if o.table == archive.Name {
 			_ = c.declareArchive() // without the cache, the diverged entry is refused below
 		}
@@ -111,7 +198,14 @@ func (c *divergedAdopter) logDiverged(all []*divergedEntry) {
 			refuse("there is no cache %q here", o.table)
 			continue
 		}
-		if c.local.hasDiverged(t, o) || c.settleDiverged(t, o) {
+		if c.local.knowsDiverged(o) {
+			continue
+		}
+		if c.local.hasDiverged(t, o) {
+			c.appendTombstone(t, o) // The slave waits for an answer.
+			continue
+		}
+		if c.settleDiverged(t, o) {
 			continue
 		}
 
@@ -119,22 +213,19 @@ func (c *divergedAdopter) logDiverged(all []*divergedEntry) {
 		if needsRoom && !c.evictDiverged() {
 			refuse("there are already %d entries of deposed masters in flight; drop those whose work is done",
 				maxDiverged)
+			if o.isLost || o.isDoubtful {
+				c.appendTombstone(t, o)
+			}
 			continue
 		}
 
 		// An entry in flight is not resumed if its write was never acknowledged, or if its work may have been completed
-		// since. It is then logged as finished. The second case may lose work, so it causes one warning for each call.
+		// since. It is then logged as finished, so that it can be evicted. The second case may lose work, unless the
+		// archive shows that the work has ended.
 		isUnfinished := o.inFlight && !c.wasCompleted(t, o)
 		if isUnfinished && (c.wasNeverAcknowledged(t, o) || c.mayHaveCompleted(t, o)) {
-			if !c.wasNeverAcknowledged(t, o) && !reported {
-				reported = true
-				const detail = "finished ids were evicted, so work that may be done is not resumed from an instance"
-				c.emit(Event{Type: EventMaybeLost, Peer: o.term.Instance, Detail: detail})
-			}
-			listed := *o
-			// As a finished entry it can be evicted, and no master resumes its work.
-			listed.inFlight = false
-			o = &listed
+			o.inFlight = false
+			o.isLost = !c.wasNeverAcknowledged(t, o) && !o.isUnacknowledged && c.lastArchived(o.key) == 0
 		}
 
 		if !o.inFlight {
@@ -144,7 +235,6 @@ func (c *divergedAdopter) logDiverged(all []*divergedEntry) {
 		}
 
 		c.appendDiverged(t, o)
-		c.local.diverged[o.divergedID].appliedAsRecord = o.appliedAsRecord
 		if t.isArchive() {
 			c.clearDiverged(t, o.key) // The archive has merged the entry, so an operator need not see it as diverged.
 			continue
@@ -159,13 +249,13 @@ func (c *divergedAdopter) logDiverged(all []*divergedEntry) {
 	}
 }
 
-// appendDiverged appends a diverged entry to the log, and adds it to the copy. It returns the number of the record.
-func (c *divergedAdopter) appendDiverged(t *table, o *divergedEntry) uint64 {
+// appendDiverged appends a diverged entry to the log, adds it to the copy, and counts it if it is marked.
+func (c *divergedAdopter) appendDiverged(t *table, o *divergedEntry) {
 	rec := o.record(t.cacheIndex)
 	rec.Flags = oplog.FlagSettled
-	n := c.local.log.Append(rec)
-	_ = c.local.addDiverged(t, rec, n) // cannot fail, because rec was encoded above
-	return n
+	_ = c.local.addDiverged(t, rec, c.local.log.Append(rec)) // cannot fail, because rec was encoded above
+	c.local.diverged[o.divergedID].appliedAsRecord = o.appliedAsRecord
+	c.losses.note(o)
 }
 
 // hasDiverged reports whether the master need not receive a diverged entry of t, because this copy has seen it or has
@@ -185,6 +275,9 @@ func (c *divergedAdopter) prunePendingDiverged(pause func() bool) bool {
 		if t != nil && c.local.hasDiverged(t, o) {
 			delete(c.pendingDiverged, id)
 		}
+		if c.local.knowsDiverged(o) { // The master's answer has arrived in a snapshot.
+			c.losses.note(c.local.diverged[id])
+		}
 	}
 	return true
 }
@@ -200,39 +293,52 @@ func (c *divergedAdopter) adoptPendingDiverged() {
 		c.completionIndex = completionIndex{}
 	}
 
-	c.adoptArchiveNotes()
-	for c.writable && len(c.pendingDiverged) > 0 {
+	if !c.writable || len(c.pendingDiverged) == 0 {
+		c.reportLosses()
+		return
+	}
+
+	for rest := c.sortedPendingDiverged(); c.writable && len(rest) > 0; c.yieldLock(0) {
 		// Each diverged entry is checked against the log's later completions. Index those first, one segment at a time,
 		// so that writers are not blocked for long.
 		if !c.indexCompletions() {
-			c.yieldLock(0)
 			continue
 		}
 
-		var some []*divergedEntry
-		size := 0
-		for id, o := range c.pendingDiverged {
-			delete(c.pendingDiverged, id)
-			some = append(some, o)
-			size += len(o.value)
-			if len(some) == evictionBatchSize || size > oplog.SegmentSize {
-				break
-			}
-		}
-
-		c.logDiverged(some)
-		if len(c.pendingDiverged) == 0 {
-			for _, e := range c.adoptionEvents {
-				if e.Count > 0 {
-					c.emit(e)
-				}
-			}
-			c.adoptionEvents = [2]Event{}
-			c.reportSettled()
-		}
-
-		c.evictToLimits(c.local.tables[0])
+		var batch []*divergedEntry
+		batch, rest = takeBatch(rest)
+		c.logDiverged(c.claimPending(batch))
 		c.wakeReaders()
-		c.yieldLock(0)
+		c.evictAfterAdoption()
+	}
+
+	for _, e := range c.adoptionEvents {
+		if e.Count > 0 {
+			c.emit(e)
+		}
+	}
+	c.adoptionEvents = [2]Event{}
+	c.reportSettled()
+}
+
+// claimPending takes entries out of pendingDiverged, and returns them. It skips those that another goroutine has
+// adopted or replaced while the lock was released.
+func (c *divergedAdopter) claimPending(batch []*divergedEntry) (claimed []*divergedEntry) {
+	for _, o := range batch {
+		if c.pendingDiverged[o.divergedID] == o {
+			delete(c.pendingDiverged, o.divergedID)
+			claimed = append(claimed, o)
+		}
+	}
+	return claimed
+}
+
+// evictAfterAdoption evicts until all caches meet their limits again. It releases the lock between batches.
+func (c *divergedAdopter) evictAfterAdoption() {
+	for i := 0; c.writable && i < len(c.local.tables); c.yieldLock(0) {
+		if !c.evictToLimits(c.local.tables[i]) {
+			i++
+		}
+		c.wakeReaders()
 	}
 }

@@ -11,32 +11,6 @@ import "github.com/interlok-ha/interlok-ha/internal/message/archive"
 // which of the others are archived.
 func (o *divergedEntry) isArchiveNote() bool { return o.table == archive.Name && archive.IsNote(o.key) }
 
-// archiveNotesFirst returns the diverged entries in the order in which a master has to adopt them.
-func archiveNotesFirst(all []*divergedEntry) []*divergedEntry {
-	var notes, others []*divergedEntry
-	for _, o := range all {
-		if o.isArchiveNote() {
-			notes = append(notes, o)
-		} else {
-			others = append(others, o)
-		}
-	}
-	return append(notes, others...)
-}
-
-// adoptArchiveNotes appends to the log the pending diverged entries for which isArchiveNote is true. They stay pending,
-// and are skipped as duplicates later.
-func (c *divergedAdopter) adoptArchiveNotes() {
-	if !c.writable {
-		return
-	}
-	for _, o := range c.pendingDiverged {
-		if o.isArchiveNote() {
-			c.logDiverged([]*divergedEntry{o})
-		}
-	}
-}
-
 // mergedArchiveEntry returns the value that the archive a has to store for the diverged entry o, or nil if the archive
 // stays unchanged. The later write wins.
 func (c *core) mergedArchiveEntry(a *table, o *divergedEntry) []byte {
@@ -53,7 +27,7 @@ func (c *core) mergedArchiveEntry(a *table, o *divergedEntry) []byte {
 
 // wouldArchive reports whether the archive would remember a diverged entry of the default cache after its eviction.
 func (c *core) wouldArchive(o *divergedEntry) bool {
-	if c.summarize == nil {
+	if c.summarize == nil || o.table != DefaultName {
 		return false
 	}
 
@@ -61,4 +35,21 @@ func (c *core) wouldArchive(o *divergedEntry) bool {
 	expiry := c.local.tableNamed(DefaultName).expiresAt(&entry{writtenAt: o.writtenAt, usedAt: o.writtenAt})
 	retention, hasRoom := c.local.catalog().RetentionOf(bytesOf(item.Workflow), o.writtenAt, expiry)
 	return ok && hasRoom && retention.Until > c.now()
+}
+
+// lastArchived returns the number of the last record that has written the id to the archive, or 0 if the archive lacks
+// the id.
+func (c *core) lastArchived(id string) (n uint64) {
+	if a := c.local.archive; a != nil {
+		for _, segment := range a.segmentsWith(archive.HashOf(id, "")) {
+			n = max(n, segment.recordNumber)
+		}
+	}
+	return n
+}
+
+// wouldBeForgotten reports whether the limits of t would have removed every trace of a finished diverged entry by now.
+// Such an entry must not displace a newer message.
+func (c *core) wouldBeForgotten(t *table, o *divergedEntry) bool {
+	return t.hasEvictedMessage && o.writtenAt < t.newestEvictedFinishedAt && !c.wouldArchive(o)
 }

@@ -28,24 +28,28 @@ func TestSlaveLogsNoNoteOfTheArchive(t *testing.T) {
 }
 
 // A note of the archive, such as a promise to remember ids, decides which other diverged entries are archived. So it is
-// moved to the front, while the others keep their order.
+// moved to the front, while the others have the order of their records.
 func TestOnlyNotesOfTheArchiveAreSentFirst(t *testing.T) {
 	segment := divergedOfArchive("segment", storeSegment())
 	lookalike := storeDiverged(storePromiseKey, "an entry of the default cache", asFinished)
 	note := divergedOfArchive(storePromiseKey, "0 0")
 
-	got := archiveNotesFirst([]*divergedEntry{segment, lookalike, note})
+	lookalike.originalRecord++
+	note.originalRecord += 2
+
+	c := newCache(Config{})
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.addPendingDiverged([]*divergedEntry{lookalike, note, segment}, storeNoPause)
+	got := c.sortedPendingDiverged()
 	if want := []*divergedEntry{note, segment, lookalike}; !slices.Equal(got, want) {
 		t.Errorf("order = %v, want %v", got, want)
 	}
 }
 
-func TestMasterCreatesItsArchiveForADivergedNoteAndAdoptsThatFirst(t *testing.T) {
+func TestMasterCreatesItsArchiveForADivergedNote(t *testing.T) {
 	m := newAdoptingMaster(t)
-	all := []*divergedEntry{divergedOfArchive("segment", storeSegment()), divergedOfArchive(storePromiseKey, "0 0")}
-	m.cache.addPendingDiverged(all, storeNoPause)
-
-	m.cache.adoptArchiveNotes()
+	m.adopt(divergedOfArchive(storePromiseKey, "0 0"))
 	if m.archive == nil {
 		t.Fatal("the master has no archive")
 	}

@@ -25,8 +25,8 @@ func (c *core) mergedEntry(t *table, o *divergedEntry) (value []byte, inFlight b
 		if current == nil {
 			current = []byte{} // nil stands for a missing entry
 		}
-	} else if t.hasEvictedMessage && o.writtenAt < t.newestEvictedFinishedAt && !c.wouldArchive(o) {
-		return nil, false // The diverged entry would have been evicted by now, and must not displace a newer message.
+	} else if c.wouldBeForgotten(t, o) {
+		return nil, false
 	}
 
 	value, inFlight = c.cfg.Merge(current, o.value)
@@ -39,10 +39,14 @@ func (c *core) mergedEntry(t *table, o *divergedEntry) (value []byte, inFlight b
 
 // mayMerge reports whether Config.Merge applies to a diverged entry of t. It applies only in the default cache, and
 // only if the puts and updates of that cache are replicated. It applies neither to the entries of a program's map, nor
-// to a write that needed a quorum and is not known to be committed.
+// to a write that needed a quorum and is not known to be committed. With a quorum it does not apply to runs.
 func (c *core) mayMerge(t *table, o *divergedEntry) bool {
 	hasLocalWrites := t.spec.LocalPuts || t.spec.LocalUpdates
 	if c.cfg.Merge == nil || t.spec.Name != DefaultName || hasLocalWrites {
+		return false
+	}
+
+	if c.cfg.Quorum && c.cfg.belongsToRun(o.key) {
 		return false
 	}
 
@@ -70,15 +74,4 @@ func (c *divergedAdopter) mergeDiverged(t *table, o *divergedEntry) bool {
 		c.roomFreed.broadcast()
 	}
 	return true
-}
-
-// isRestoredByMerge reports whether the diverged entry o will become the current entry of its key, when a master with
-// the copy r merges it. Such an entry is not lost.
-func (c *core) isRestoredByMerge(r *replica, o *divergedEntry) bool {
-	t := r.tableNamed(o.table)
-	if t == nil {
-		return false
-	}
-	value, _ := c.mergedEntry(t, o)
-	return value != nil && bytes.Equal(value, o.value)
 }

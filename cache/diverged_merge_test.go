@@ -8,7 +8,7 @@ import (
 )
 
 // After a partition, Config.Merge decides about the diverged entries first. Here it makes the value "done" win, and
-// leaves "again" and "plain" to the ordinary rules, which restore only entries in flight.
+// leaves "again" and "plain" to the ordinary rules.
 func TestMergeDecidesBeforeTheOrdinaryRules(t *testing.T) {
 	deposed, successor := start(t, "a", doneWins), start(t, "b", doneWins)
 	deposed.promote(1)
@@ -25,7 +25,7 @@ func TestMergeDecidesBeforeTheOrdinaryRules(t *testing.T) {
 
 	deposed.returnTo(successor)
 	awaitSameCopy(t, successor, deposed)
-	want := map[string]string{"inherited": "done", "only a": "done", "begun again": "again"}
+	want := map[string]string{"inherited": "done", "only a": "done", "begun again": "again", "plain": "plain"}
 	got := successor.contents()
 	if !maps.Equal(got, want) || !slices.Equal(successor.entriesInFlight(), []string{"begun again=again*"}) {
 		t.Errorf("the entries are %v, and in flight are %q, want %v with only the last write restored in flight",
@@ -43,30 +43,23 @@ func TestMergeDecidesBeforeTheOrdinaryRules(t *testing.T) {
 	}
 }
 
-// A deposed master warns of an acknowledged write that its successor lacks, unless the merge restores it. Here the
-// merge restores the value "done", but not "plain".
+// Both masters write the same key. The former master's write is lost unless Config.Merge has a result.
 func TestMergedEntryIsNotReportedAsLost(t *testing.T) {
-	for value, want := range map[string]int{"done": 0, "plain": 1} {
+	for value, wantReport := range map[string]string{"done": "", "plain": `the key "shared"`} {
 		t.Run(value, func(t *testing.T) {
-			config := func(cfg *Config) { synchronous(cfg); doneWins(cfg) }
-			deposed, successor := start(t, "a", config), start(t, "b", config)
-			deposed.promote(1)
-			deposed.lead(1, successor)
+			deposed, master := splitMasters(t, doneWins)
+			deposed.change("shared=" + value)
+			master.change("shared=other")
+			deposed.rejoin(master)
 
-			successor.Release()
-			successor.promote(2)
-			deposed.write(value, asFinished, "k")
-
-			deposed.returnTo(successor)
-			await(t, "the event", func() bool { return deposed.countEvents(EventOrphans) > 0 })
-			if got := deposed.countEvents(EventMaybeLost); got != want {
-				t.Errorf("%s: %d warnings of a loss, want %d", value, got, want)
+			if got := deposed.lossReports() + master.lossReports(); !textMatches(got, wantReport) {
+				t.Errorf("the report is %q, want one with %q", got, wantReport)
 			}
 		})
 	}
 }
 
-// A diverged entry is only listed if it was never acknowledged, or is older than an evicted message.
+// A diverged entry is only listed if it was never acknowledged. It is dropped if it is older than an evicted message.
 func TestOrphansThatAreNotMerged(t *testing.T) {
 	for name, config := range map[string]func(*Config){
 		"never acknowledged": byQuorum,
@@ -87,8 +80,9 @@ func TestOrphansThatAreNotMerged(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			if _, ok := a.named().Get("k"); ok || len(a.named().Orphans()) != 1 {
-				t.Errorf("current = %v with %d diverged entries, want false and 1", ok, len(a.named().Orphans()))
+			_, isCurrent := a.named().Get("k")
+			if got, want := len(a.named().Orphans()), int(boolByte(a.cfg.Quorum)); isCurrent || got != want {
+				t.Errorf("current = %v with %d diverged entries, want false and %d", isCurrent, got, want)
 			}
 		})
 	}
@@ -191,30 +185,6 @@ func TestMergeAppliesOnlyToReplicatedMessagesOfTheDefaultCache(t *testing.T) {
 			m.adopt(o)
 			if got := m.tableNamed(tt.cache).peek("k") != nil; got != tt.wantMerged {
 				t.Errorf("merged = %v, want %v", got, tt.wantMerged)
-			}
-		})
-	}
-}
-
-func TestDivergedEntryIsRestoredOnlyIfTheMergeYieldsItsValue(t *testing.T) {
-	for _, tt := range []struct {
-		name         string
-		config       func(*Config)
-		cache, value string
-		want         bool
-	}{
-		{"the merge yields its value", divergedMergesTo("v", asFinished), DefaultName, "v", true},
-		{"the merge yields another value", divergedMergesTo("other", asFinished), DefaultName, "v", false},
-		{"the cache is unknown", divergedMergesTo("v", asFinished), "unknown", "v", false},
-		{"an empty value is not merged", nil, DefaultName, "", false},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			m := newAdoptingMaster(t, tt.config)
-			o := storeDiverged("k", tt.value, asFinished)
-			o.table = tt.cache
-
-			if got := m.cache.isRestoredByMerge(m.replica, o); got != tt.want {
-				t.Errorf("restored = %v, want %v", got, tt.want)
 			}
 		})
 	}

@@ -1,6 +1,8 @@
 package cache
 
 import (
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
@@ -9,23 +11,24 @@ import (
 // A former master may also have removed keys that the present master still has. Without a quorum those removals were
 // acknowledged, so a slave sends them to its master like diverged entries. Otherwise the keys would return.
 
-// divergedRemovals are the removals that only the local copy has.
-type divergedRemovals struct {
-	logged   []*divergedEntry // the removals that the log in memory shows
-	unlogged keyList          // the keys that the local copy lacks for a reason that its log does not show
-}
-
 // findRemovals returns the removals that would be undone if the snapshot replaced the local copy. It calls pause
 // between steps, and gives up and returns false if pause does.
-func (c *Cache) findRemovals(snapshot *replica, pause func() bool) (found divergedRemovals, ok bool) {
-	r := c.local
-	fork := c.stream.lastCommonRecord
-	if c.cfg.Quorum || r.log.Last() <= fork {
-		return found, true
+func (c *Cache) findRemovals(snapshot *replica, pause func() bool) (_ []*divergedEntry, ok bool) {
+	if c.cfg.Quorum || c.local.log.Last() <= c.stream.lastCommonRecord {
+		return nil, true
 	}
 
-	lastByKey := map[tableKey]*divergedEntry{}
-	for read := fork; read < r.log.Last(); {
+	byKey := map[tableKey]*divergedEntry{}
+	if !c.findLoggedRemovals(snapshot, byKey, pause) || !c.findUnloggedRemovals(snapshot, byKey, pause) {
+		return nil, false
+	}
+	return slices.Collect(maps.Values(byKey)), true
+}
+
+// findLoggedRemovals adds to byKey the removals after the fork that the log in memory shows.
+func (c *Cache) findLoggedRemovals(snapshot *replica, byKey map[tableKey]*divergedEntry, pause func() bool) bool {
+	r := c.local
+	for read := c.stream.lastCommonRecord; read < r.log.Last(); {
 		read = r.log.Scan(read, func(rec *oplog.Record, n uint64) {
 			if rec.Op != oplog.OpRemove {
 				return
@@ -38,26 +41,66 @@ func (c *Cache) findRemovals(snapshot *replica, pause func() bool) (found diverg
 			}
 
 			// The removal of a key that the snapshot lacks only matters to a third copy, so a limit applies to those.
-			isWanted := len(lastByKey) < maxDiverged || theirs.peek(rec.KeyString()) != nil
-			if isWanted && c.isRemovedUserKey(t, rec.KeyString()) {
+			isWanted := len(byKey) < maxDiverged || theirs.peek(rec.KeyString()) != nil
+			if isWanted && t.lacks(rec.KeyString()) {
 				o := removalOf(divergedID{t.spec.Name, string(rec.Key), r.termAt(n)}, n, rec.WrittenAt)
-				lastByKey[tableKey{t, o.key}] = o
+				byKey[tableKey{t, o.key}] = o
 			}
 		})
 		if !pause() {
-			return found, false
+			return false
 		}
 	}
+	return true
+}
 
-	for _, o := range lastByKey {
-		found.logged = append(found.logged, o)
+// findUnloggedRemovals adds to byKey the keys of the snapshot that the local copy has had at the fork or since, and
+// that it lacks for another reason than its limits.
+func (c *Cache) findUnloggedRemovals(snapshot *replica, byKey map[tableKey]*divergedEntry, pause func() bool) bool {
+	r := c.local
+	fork := c.stream.lastCommonRecord
+	for _, theirs := range snapshot.tables {
+		own := r.tableNamed(theirs.spec.Name)
+		if !c.settlesChangesOf(own) || !c.settlesChangesOf(theirs) {
+			continue
+		}
+
+		for slot := range theirs.slots.highWaterMark {
+			if !pause() {
+				return false
+			}
+
+			e := theirs.slots.at(slot).entry
+			if e == nil || !own.lacks(e.key()) || byKey[tableKey{own, e.key()}] != nil {
+				continue
+			}
+
+			lastChange, _ := r.removals.lastChange(completionKey(own.cacheIndex, e.key()))
+			hadKey := e.recordNumber <= fork || lastChange > fork
+			if hadKey && c.hasEnded(theirs, e) {
+				id := divergedID{own.spec.Name, strings.Clone(e.key()), r.lastTerm()}
+				byKey[tableKey{own, id.key}] = removalOf(id, r.log.Last(), c.now())
+			}
+		}
 	}
-	if r.log.HasAllAfter(fork) {
-		return found, true
+	return true
+}
+
+// hasEnded reports whether a copy that once had the entry e of t, and now lacks it, proves e to be out of date. Neither
+// an entry in flight nor one that is kept can be evicted. A message without a completion may have been, but perhaps
+// only after it was done, and its old record would then hide the archived one.
+func (c *core) hasEnded(t *table, e *entry) bool {
+	switch {
+	case e.inFlight:
+		return true
+	case !t.encodesMessage(e.key(), e.value()):
+		return !e.isMessage && t.forbidsEviction()
+	case c.cfg.Merge == nil:
+		return false
 	}
 
-	found.unlogged, ok = c.findUnloggedRemovals(snapshot, lastByKey, pause)
-	return found, ok
+	completed, _ := c.cfg.Merge(nil, e.value())
+	return completed == nil
 }
 
 // removalOf returns the diverged entry for a removal with the record number n.
@@ -71,36 +114,8 @@ func removalOf(id divergedID, n uint64, writtenAt int64) *divergedEntry {
 	}
 }
 
-// isRemovedUserKey reports whether t lacks a key, and the key is not that of a run, a part or a message.
-func (c *core) isRemovedUserKey(t *table, key string) bool {
-	isRun := c.cfg.RunPrefix != "" && strings.HasPrefix(key, c.cfg.RunPrefix)
-	isReserved := isRun || c.cfg.hasPartPrefix(key) || strings.HasSuffix(key, alternateKeySuffix)
-	return !isReserved && t.peek(key) == nil && t.peek(alternateKey(key)) == nil
-}
-
-// findUnloggedRemovals returns the keys of the snapshot that both copies had at the fork, and that the local copy lacks
-// although they cannot have been evicted. It leaves out the keys in logged. An earlier release or other settings may
-// have evicted them all the same, so they are only reported.
-func (c *Cache) findUnloggedRemovals(
-	snapshot *replica, logged map[tableKey]*divergedEntry, pause func() bool,
-) (keys keyList, ok bool) {
-	for _, theirs := range snapshot.tables {
-		own := c.local.tableNamed(theirs.spec.Name)
-		if own == nil || !c.settlesChangesOf(theirs) || !theirs.forbidsEviction() {
-			continue
-		}
-
-		for slot := range theirs.slots.highWaterMark {
-			if !pause() {
-				return keys, false
-			}
-
-			e := theirs.slots.at(slot).entry
-			wasShared := e != nil && !e.isMessage && e.recordNumber <= c.stream.lastCommonRecord
-			if wasShared && own.peek(e.key()) == nil && logged[tableKey{own, e.key()}] == nil {
-				keys.add(theirs.spec.Name, e.key())
-			}
-		}
-	}
-	return keys, true
+// lacks reports whether a key is gone from t. A message that has moved to or from its alternate key is not gone.
+func (t *table) lacks(key string) bool {
+	id := strings.TrimSuffix(key, alternateKeySuffix)
+	return t.peek(id) == nil && (!t.mayHoldMessages() || t.peek(alternateKey(id)) == nil)
 }

@@ -17,9 +17,14 @@ import (
 // committed. Writers wait for the quorum in a synchronous cache, and in any cache for the runs of workflows and their
 // parts.
 func (c *core) wasNeverAcknowledged(t *table, o *divergedEntry) bool {
-	isRun := c.cfg.RunPrefix != "" && strings.HasPrefix(o.key, c.cfg.RunPrefix)
-	waited := t.spec.Synchronous || isRun || c.cfg.hasPartPrefix(o.key)
+	waited := t.spec.Synchronous || c.cfg.belongsToRun(o.key)
 	return c.cfg.Quorum && waited && !o.committed
+}
+
+// belongsToRun reports whether a key is that of a workflow's run, or of one of its parts.
+func (cfg *Config) belongsToRun(key string) bool {
+	isRun := cfg.RunPrefix != "" && strings.HasPrefix(key, cfg.RunPrefix)
+	return isRun || cfg.hasPartPrefix(key)
 }
 
 // wasCompleted reports whether this log has finished or removed the key of o since o was written.
@@ -28,6 +33,9 @@ func (c *divergedAdopter) wasCompleted(t *table, o *divergedEntry) bool {
 	switch e := t.peek(t.keyOfDiverged(o)); {
 	case e == nil:
 		last = c.lastCompletion(t, o.key)
+		if last == (completionRecord{}) {
+			last.number, _ = c.local.removals.lastChange(completionKey(t.cacheIndex, o.key))
+		}
 	case !e.inFlight:
 		last = completionRecord{e.recordNumber, e.writtenAt}
 	}
@@ -48,6 +56,12 @@ func (c *divergedAdopter) mayHaveCompleted(t *table, o *divergedEntry) bool {
 	hasAllLaterRecords := next >= 0 && c.local.log.HasAllAfter(c.local.terms[next].firstRecord)
 	if hasAllLaterRecords {
 		return false
+	}
+
+	// The archive would have the id of completed work. It keeps nothing of a run that another one waits for.
+	isAwaited := c.cfg.Awaited != nil && c.cfg.Awaited(o.key)
+	if !c.cfg.Quorum && !isAwaited && c.wouldArchive(o) {
+		return c.lastArchived(o.key) > 0
 	}
 
 	if t.hasEvictedMessage {
@@ -200,64 +214,4 @@ func (c *divergedAdopter) lastCompletion(t *table, key string) completionRecord 
 		done = c.indexCompletions()
 	}
 	return c.completionIndex.lastByKey[completionKey(t.cacheIndex, key)]
-}
-
-// reportLostEntries warns if the snapshot that replaces this copy lacks entries that callers have relied on. missing
-// lists the entries that only this copy has, and lost has the keys that are already known to differ. Only this instance
-// can notice that loss, because the later masters never had those entries. An entry does not count as lost if the
-// master will make it a current entry again, or will report it.
-func (c *Cache) reportLostEntries(snapshot *replica, missing []*divergedEntry, lost keyList) {
-	if tooOldToCompare(snapshot.terms, c.local.terms) {
-		return
-	}
-
-	// The master does not resume an entry in flight whose last write is uncommitted. Earlier writes of that entry may
-	// have been committed, though, so it counts as lost if this copy may have commits that the snapshot lacks.
-	lostCommits := c.stream.lastCommonRecord == 0 || c.local.knownCommitPoint > c.stream.lastCommonRecord
-	onlyListed := func(o *divergedEntry) bool {
-		if !o.inFlight {
-			return !o.workCompleted && !c.isRestoredByMerge(snapshot, o)
-		}
-		return lostCommits && c.wasNeverAcknowledged(c.local.tableNamed(o.table), o)
-	}
-
-	// If the two logs have no record in common, a missing entry can be lost whenever it was written. Otherwise only
-	// those count that were written after the logs diverged, and may have been committed.
-	detail := "the cluster was founded without the entries of this instance"
-	isLost := onlyListed
-	if fork := c.stream.lastCommonRecord; fork > 0 {
-		promisesWrites := c.synchronous || c.reliedFile.isSet.Load() // an asynchronous put promises nothing
-		terms := c.committedTermsAfter(fork)
-		detail = "the cluster went on without the last entries of this instance"
-		isLost = func(o *divergedEntry) bool {
-			mayBeCommitted := o.originalRecord > fork && terms[o.term]
-			wasPromised := promisesWrites && mayBeCommitted
-			return wasPromised && onlyListed(o) && !c.isInternal(o.table)
-		}
-	}
-
-	// If findDiverged has reached its limit, the master does not receive all entries, so it cannot settle them all.
-	isComplete := len(missing) < maxDiverged
-	for _, o := range missing {
-		isPlainWrite := !o.inFlight && !o.workCompleted
-		isLeftToMaster := isComplete && isPlainWrite && c.isSettledByMaster(snapshot.tableNamed(o.table), o)
-		if !isLeftToMaster && isLost(o) {
-			lost.add(o.table, o.key)
-		}
-	}
-	c.reportLostKeys(&lost, c.stream.sender, detail)
-}
-
-// committedTermsAfter returns the terms of this copy in which a record after n may have been committed. Without a
-// quorum that is true of every term, and so it is if the commit point is known to have passed n. Otherwise it is true
-// only of the terms that began after n, except for one that this instance has led without committing anything in it.
-func (c *Cache) committedTermsAfter(n uint64) map[Reign]bool {
-	terms := map[Reign]bool{}
-	for _, s := range c.local.terms {
-		isOwn := s.term.Instance == c.cfg.Instance && s.firstRecord >= c.firstRecordAsMaster
-		uncommitted := isOwn && c.commitPoint < s.firstRecord
-		mayCommitAfterN := s.firstRecord > n && !uncommitted
-		terms[s.term] = !c.cfg.Quorum || c.local.knownCommitPoint > n || mayCommitAfterN
-	}
-	return terms
 }

@@ -226,8 +226,7 @@ func TestEndedWorkIsNotRevived(t *testing.T) {
 	const roomForOne, roomForAll, smallValue = 1, 100, 1
 	t.Run("evicted", func(t *testing.T) { checkRevived(t, roomForOne, smallValue, "again=a*", "new=a*") })
 	t.Run("beyond the ring", func(t *testing.T) { checkRevived(t, roomForAll, MaxValue, "again=a*", "new=a*") })
-	// Nothing shows any more whether the cluster has finished these two as well.
-	t.Run("evicted beyond the ring", func(t *testing.T) { checkRevived(t, roomForOne, MaxValue) })
+	t.Run("evicted beyond the ring", func(t *testing.T) { checkRevived(t, roomForOne, MaxValue, "again=a*", "new=a*") })
 }
 
 // checkRevived lets a deposed master return to a cache of so many entries, which has written three values of a size.
@@ -311,8 +310,7 @@ func TestLostTerms(t *testing.T) {
 		want   int
 	}{
 		{"a term with commits", byQuorum, commitAlone, 1},
-		{"no quorum, a message", combined(synchronous, doneWins), commitAlone, 1},
-		{"no quorum, within a term", combined(synchronous, doneWins), func(a *instance) { a.put("k", "v") }, 1},
+		{"no quorum, so it is adopted", combined(synchronous, doneWins), commitAlone, 0},
 		{"no quorum, nobody relies on commits", doneWins, commitAlone, 0},
 		{"nobody relies on commits", func(cfg *Config) { cfg.Quorum = true }, commitAlone, 0},
 		{"the committed end of a term", byQuorum, func(a *instance) { a.SetVoters(alone()); a.put("k", "v") }, 1},
@@ -608,6 +606,7 @@ func TestSnapshotWarnsOnlyOfEntriesThatCallersHaveReliedOn(t *testing.T) {
 		config                      func(*Config)
 		fork, commitPoint, record   uint64
 		inFlight, completed, relied bool
+		hasTable                    bool
 		snapshotTerms               []termSpan
 		want                        int
 	}{
@@ -623,6 +622,13 @@ func TestSnapshotWarnsOnlyOfEntriesThatCallersHaveReliedOn(t *testing.T) {
 		{name: "a synchronous write", config: synchronous, fork: 10, want: 1},
 		{name: "a write up to the fork", config: synchronous, fork: 15},
 		{name: "the uncommitted end of a term", config: byQuorum, fork: 10},
+		{name: "a later term without commits", config: byQuorum, fork: 10, record: 25},
+		{name: "a later term with commits", config: byQuorum, fork: 10, record: 25, commitPoint: 25, want: 1},
+		{
+			name:   "a message that the master has completed too",
+			config: combined(byQuorum, divergedMergesTo("the master's", asFinished)),
+			fork:   10, commitPoint: 15, hasTable: true,
+		},
 		{name: "an entry of a map", config: withMaps("internal"), fork: 10, want: 1},
 		{name: "an entry of the internal cache", config: withMaps(DefaultName), fork: 10},
 	} {
@@ -637,44 +643,15 @@ func TestSnapshotWarnsOnlyOfEntriesThatCallersHaveReliedOn(t *testing.T) {
 			o.originalRecord = cmp.Or(tt.record, 15)
 			o.term = m.termAt(o.originalRecord)
 			o.workCompleted = tt.completed
+			o.committed = o.originalRecord <= tt.commitPoint
 
-			m.cache.reportLostEntries(&replica{terms: tt.snapshotTerms}, []*divergedEntry{o}, keyList{})
+			snapshot := &replica{terms: tt.snapshotTerms}
+			if tt.hasTable {
+				snapshot.tables = m.tables
+			}
+			m.cache.judgeDiverged(snapshot, []*divergedEntry{o}, storeNoPause)
 			if got := len(m.cache.emitted(EventMaybeLost)); got != tt.want {
 				t.Errorf("%d warnings, want %d", got, tt.want)
-			}
-		})
-	}
-}
-
-// Two logs diverge after record 10, the fork. A term that began earlier has commits after the fork only if the known
-// commit point says so. A later term may always have some, unless it is this instance's last one, from record 20, and
-// has committed nothing.
-func TestTermMayHaveCommitsAfterTheForkUnlessTheCopyKnowsBetter(t *testing.T) {
-	own := Reign{Epoch: 3, Instance: termOfEpoch(2).Instance}
-	other := termOfEpoch(3)
-
-	for _, tt := range []struct {
-		name                             string
-		span                             termSpan
-		ownCommitPoint, knownCommitPoint uint64
-		want                             bool
-	}{
-		{"a term that began before the fork", termSpan{other, 10}, 0, 10, false},
-		{"a term that began before the fork, with a later commit", termSpan{other, 10}, 0, 11, true},
-		{"a later term of another master", termSpan{other, 30}, 19, 0, true},
-		{"an own term without commits", termSpan{own, 20}, 19, 0, false},
-		{"an own term with commits", termSpan{own, 20}, 20, 0, true},
-		{"an own term before the last promotion", termSpan{own, 15}, 0, 0, true},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			m := newAdoptingMaster(t, byQuorum)
-			m.terms = []termSpan{tt.span}
-			m.knownCommitPoint = tt.knownCommitPoint
-			m.cache.firstRecordAsMaster = 20
-			m.cache.commitPoint = tt.ownCommitPoint
-
-			if got := m.cache.committedTermsAfter(10)[tt.span.term]; got != tt.want {
-				t.Errorf("may have commits = %v, want %v", got, tt.want)
 			}
 		})
 	}

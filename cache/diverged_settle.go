@@ -1,23 +1,13 @@
 package cache
 
-import (
-	"fmt"
-
-	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
-)
+import "github.com/interlok-ha/interlok-ha/cache/internal/oplog"
 
 // Without a quorum, a former master may have acknowledged changes that the present master lacks. The master settles
-// each such change of the user's entries. It applies the change if it can show that it has neither written nor removed
-// the key since the two logs diverged, and otherwise reports the key. See PROTOCOL.md §10.4.
+// each by one rule: it applies the change unless it has changed the same key since the two logs diverged. If it has,
+// Config.Merge decides, and what that does not keep is lost. See PROTOCOL.md §10.4.
 
-// isSettledByMaster reports whether the master has to apply or report a diverged entry of t, which may be nil. Messages
-// and runs have rules of their own, and the copies of a partly replicated cache are allowed to differ.
-func (c *core) isSettledByMaster(t *table, o *divergedEntry) bool {
-	return c.settlesChangesOf(t) && !t.encodesMessage(o.key, o.value)
-}
-
-// settlesChangesOf reports whether the master settles the diverged changes of the user's entries in t, which may be
-// nil.
+// settlesChangesOf reports whether the master settles the diverged changes in t, which may be nil. The copies of a
+// partly replicated cache are allowed to differ.
 func (c *core) settlesChangesOf(t *table) bool {
 	if c.cfg.Quorum || t == nil {
 		return false
@@ -27,72 +17,131 @@ func (c *core) settlesChangesOf(t *table) bool {
 	return isReplicated && !t.isArchive() && !c.isInternal(t.spec.Name)
 }
 
-// settleDiverged applies a former master's change of one of the user's entries, or notes the conflict. It returns true
-// if it has logged o, and false if o has to be listed as a diverged entry.
+// keySinceFork says what a master has done with a key since another log has left its own.
+type keySinceFork uint8
+
+const (
+	keyChanged      keySinceFork = iota // it has written or removed the key, or the fork is unknown
+	keyUnchanged                        // it has done neither
+	keyMayBeRemoved                     // it lacks the key, and no longer knows all its removals since the fork
+)
+
+// settleDiverged applies a former master's change, or marks it as lost. It returns true if it has logged o, and false
+// if o has to be listed as a diverged entry.
 func (c *divergedAdopter) settleDiverged(t *table, o *divergedEntry) bool {
-	current := t.peek(o.key)
-	isMessage := current != nil && t.encodesMessage(o.key, current.value())
-	if o.isRemoval && (isMessage || !c.settlesChangesOf(t)) {
-		c.appendTombstone(t, o)
-		return true
-	}
-	if !c.isSettledByMaster(t, o) || o.workCompleted {
-		return false
-	}
-	if merged, _ := c.mergedEntry(t, o); merged != nil {
-		return false
-	}
-
-	mayApply := !isMessage && c.isUnchangedSinceFork(t, o)
 	switch {
-	case c.isSuperseded(o):
-		c.appendTombstone(t, o)
-		return true
-	case o.inFlight:
-		// The entry stays listed until its work is finished. If it cannot be applied, reviveDiverged decides.
-		if mayApply {
-			c.writeForDiverged(t, o.key, o.value, o.writtenAt, true)
-			o.appliedAsRecord = t.peek(o.key).recordNumber
-		}
+	case o.isRemoval && !c.settlesChangesOf(t), c.isSuperseded(o):
+	case !c.settlesChangesOf(t), o.workCompleted:
 		return false
-	case mayApply && c.hasRoomFor(t, o):
-		c.applyDiverged(t, o)
-		return true
-	case !t.differsFrom(o):
-		c.appendTombstone(t, o)
-		return true
-	}
-
-	c.conflicts.add(o.table, o.key)
-	if o.isRemoval {
-		c.appendTombstone(t, o)
-	}
-	return o.isRemoval
-}
-
-// isUnchangedSinceFork reports whether this master can show that it has neither written nor removed the key of o since
-// the log of o left its own. An entry shows that by its record number. For a missing key only the log in memory can.
-func (c *divergedAdopter) isUnchangedSinceFork(t *table, o *divergedEntry) bool {
-	fork := c.local.forks[o.term]
-	if !fork.has(o) || o.originalRecord <= fork.lastCommonRecord {
-		return false // The fork is unknown, or a slave only passes on what an earlier master has listed.
-	}
-
-	var lastChange uint64
-	if e := t.peek(o.key); e != nil {
-		lastChange = e.recordNumber
-	} else {
-		lastChange = c.lastCompletion(t, o.key).number
-		lastChange = max(lastChange, c.completionIndex.removals[completionKey(t.cacheIndex, o.key)])
-		if c.completionIndex.completeAfter > fork.lastCommonRecord {
+	case o.inFlight:
+		c.settleInFlight(t, o)
+		return false
+	default:
+		if mustList := c.settleFinished(t, o); mustList && !o.isRemoval {
 			return false
 		}
 	}
 
+	// The change is logged before its tombstone, because a successor that has the tombstone never receives o again.
+	c.appendTombstone(t, o)
+	return true
+}
+
+// settleInFlight applies one of the user's entries in flight, if the rule allows that. The entry stays listed until its
+// work is finished. For a message, or a key that this master has changed, reviveDiverged decides.
+func (c *divergedAdopter) settleInFlight(t *table, o *divergedEntry) {
+	if merged, _ := c.mergedEntry(t, o); merged != nil || t.encodesMessage(o.key, o.value) {
+		return
+	}
+
+	if history := c.historyOf(t, o); history != keyChanged {
+		c.writeForDiverged(t, o.key, o.value, o.writtenAt, true)
+		o.appliedAsRecord = t.peek(o.key).recordNumber
+		o.isDoubtful = history == keyMayBeRemoved
+	}
+}
+
+// settleFinished settles a removal or a finished entry. It returns true if an operator may need o.
+func (c *divergedAdopter) settleFinished(t *table, o *divergedEntry) (mustList bool) {
+	current := t.peek(t.keyOfDiverged(o))
+	isMessage := t.encodesMessage(o.key, o.value)
+	isPart := c.cfg.hasPartPrefix(o.key)
+
+	// A part stays in flight for as long as its run needs it, and that run may be this master's version.
+	isNeededPart := isPart && current != nil && current.inFlight
+	if isNeededPart || (isMessage && current == nil && c.wouldBeForgotten(t, o)) {
+		return false
+	}
+
+	history := c.historyOf(t, o)
+	if history == keyUnchanged && c.hasRoomFor(t, o) {
+		c.applyDiverged(t, o)
+		return false
+	}
+	if !t.differsFrom(o) || (!o.isRemoval && c.mergeDiverged(t, o)) {
+		return false
+	}
+	if history == keyMayBeRemoved && c.hasRoomFor(t, o) {
+		c.applyDiverged(t, o)
+		o.isDoubtful = true
+		return true
+	}
+
+	// This master's version stays. That loses nothing if it has ended the message itself, or still works on it.
+	hasEndedMessage := isMessage && current == nil
+	keepsMessage := o.isRemoval && t.encodesMessage(o.key, current.value())
+	if hasEndedMessage || keepsMessage || isPart {
+		return false
+	}
+	o.isLost = !o.isUnacknowledged
+	return true
+}
+
+// historyOf returns what this master has done with the key of o since the log of o left its own.
+func (c *divergedAdopter) historyOf(t *table, o *divergedEntry) keySinceFork {
+	fork := c.local.forks[o.term]
+	if !fork.has(o) || o.originalRecord <= fork.lastCommonRecord {
+		return keyChanged // The fork is unknown, or a slave only passes on what an earlier master has listed.
+	}
+
+	isMessage := t.encodesMessage(o.key, o.value)
+	var lastChange, unknownUpTo uint64
+	switch e := t.peek(t.keyOfDiverged(o)); {
+	case e == nil && isMessage: // A removed message that returns does no harm, because it is finished.
+		lastChange, _ = c.local.removals.lastChange(completionKey(t.cacheIndex, o.key))
+		lastChange = max(lastChange, c.lastArchived(o.key))
+	case e == nil:
+		lastChange, unknownUpTo = c.lastChangeOfMissingKey(t, o.key, fork.lastCommonRecord)
+	case o.isRemoval || isMessage == t.encodesMessage(e.key(), e.value()):
+		lastChange = e.recordNumber
+	default:
+		return keyChanged // A message and one of the user's entries never replace each other.
+	}
+
 	// Several former masters may return one after the other. A change that o has replaced is no conflict.
-	return lastChange <= fork.lastCommonRecord || c.hasApplied(o, func(applied *divergedEntry) bool {
+	isReplacedByO := func(applied *divergedEntry) bool {
 		return applied.appliedAsRecord == lastChange && c.local.precedes(applied, o)
-	})
+	}
+	switch {
+	case lastChange > fork.lastCommonRecord && !c.hasApplied(o, isReplacedByO):
+		return keyChanged
+	case unknownUpTo > max(lastChange, fork.lastCommonRecord):
+		return keyMayBeRemoved
+	}
+	return keyUnchanged
+}
+
+// lastChangeOfMissingKey is like recentRemovals.lastChange. If that leaves a doubt about the records after fork, it
+// also searches the log in memory.
+func (c *divergedAdopter) lastChangeOfMissingKey(t *table, key string, fork uint64) (n, unknownUpTo uint64) {
+	hash := completionKey(t.cacheIndex, key)
+	n, unknownUpTo = c.local.removals.lastChange(hash)
+	if unknownUpTo <= max(n, fork) {
+		return n, unknownUpTo
+	}
+
+	n = max(n, c.lastCompletion(t, key).number, c.completionIndex.removals[hash])
+	return n, min(unknownUpTo, c.completionIndex.completeAfter)
 }
 
 // isSuperseded reports whether this master has already applied a change that had replaced o.
@@ -113,44 +162,41 @@ func (c *divergedAdopter) hasApplied(o *divergedEntry, matches func(applied *div
 
 // hasRoomFor reports whether the limits of t allow the finished diverged entry o to become a current one.
 func (c *divergedAdopter) hasRoomFor(t *table, o *divergedEntry) bool {
-	isEvictable := !t.forbidsEviction() || o.wasInFlight
+	isEvictable := !t.forbidsEviction() || o.wasInFlight || t.encodesMessage(o.key, o.value)
 	return o.isRemoval || isEvictable || c.whyEntryDoesNotFit(t, t.peek(o.key), o.key, len(o.value)) == ""
 }
 
-// applyDiverged makes a former master's removal, or its write of a finished entry, the current state of the key. It
-// logs the change before its tombstone, because a successor that has the tombstone never receives o again.
+// applyDiverged makes a former master's removal, or its write of a finished entry, the current state of the key.
 func (c *divergedAdopter) applyDiverged(t *table, o *divergedEntry) {
-	current := t.peek(o.key)
+	key := t.keyOfDiverged(o)
+	current := t.peek(key)
 	if !o.isRemoval {
-		rec := oplog.Record{Op: oplog.OpPut, Cache: t.cacheIndex, Key: bytesOf(o.key), Value: o.value}
+		rec := oplog.Record{Op: oplog.OpPut, Cache: t.cacheIndex, Key: bytesOf(key), Value: o.value}
 		rec.WrittenAt = min(o.writtenAt, c.now()) // The other log's clock may be ahead, which would delay the expiry.
 		rec.Flags = boolByte(o.wasInFlight || t.wasInFlight(current)) * oplog.FlagWasInFlight
 		if current != nil {
 			rec.Op = oplog.OpUpdate
 		}
-		c.local.applyWrite(t, &rec, c.local.log.Append(&rec))
+		o.appliedAsRecord = c.local.log.Append(&rec)
+		c.local.applyWrite(t, &rec, o.appliedAsRecord)
 	} else if current != nil {
 		c.removeAndLog(t, current, oplog.OpRemove, 0)
 	}
 
-	// The number has to equal what isUnchangedSinceFork finds as the key's last change.
-	appliedAs := c.appendTombstone(t, o)
-	if e := t.peek(o.key); e != nil {
-		appliedAs = e.recordNumber
-	}
-	c.local.diverged[o.divergedID].appliedAsRecord = appliedAs
-
 	c.dropDivergedInFlight(t, o.key)
+	if o.isRemoval { // The tombstone, which is the next record, is the last change of a removed key.
+		o.appliedAsRecord = c.local.log.Last() + 1
+	}
 	c.roomFreed.broadcast()
 	c.appliedDiverged++
 }
 
-// appendTombstone logs that o is settled, so that no slave sends it again. It returns the number of the record.
-func (c *divergedAdopter) appendTombstone(t *table, o *divergedEntry) uint64 {
+// appendTombstone logs that o is settled, so that no slave sends it again.
+func (c *divergedAdopter) appendTombstone(t *table, o *divergedEntry) {
 	tombstone := *o
 	tombstone.dropped = true
 	tombstone.value = nil
-	return c.appendDiverged(t, &tombstone)
+	c.appendDiverged(t, &tombstone)
 }
 
 // reportSettled emits the events about the diverged changes that were settled since the last call.
@@ -160,13 +206,5 @@ func (c *divergedAdopter) reportSettled() {
 		c.emit(Event{Type: EventOrphans, Count: c.appliedDiverged, Detail: detail})
 		c.appliedDiverged = 0
 	}
-	c.reportLostKeys(&c.conflicts, InstanceID{}, "the cluster went on without the last changes of a former master")
-}
-
-// reportLostKeys emits EventMaybeLost with the keys and the detail, unless the list is empty. It empties the list.
-func (c *core) reportLostKeys(keys *keyList, peer InstanceID, detail string) {
-	if keys.count > 0 {
-		c.emit(Event{Type: EventMaybeLost, Peer: peer, Detail: fmt.Sprintf("for %v, %s", keys, detail)})
-		*keys = keyList{}
-	}
+	c.reportLosses()
 }

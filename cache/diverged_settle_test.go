@@ -1,18 +1,27 @@
 package cache
 
 import (
+	"fmt"
 	"maps"
+	"math"
 	"strings"
 	"testing"
+	"time"
 )
 
 // splitMasters returns two masters whose logs have diverged after the entry shared=0. The first one will be deposed.
 func splitMasters(t *testing.T, options ...func(*Config)) (deposed, master *instance) {
 	t.Helper()
+	return splitMastersAfter(t, "shared=0", options...)
+}
+
+// splitMastersAfter is like splitMasters, with the given changes before the split.
+func splitMastersAfter(t *testing.T, shared string, options ...func(*Config)) (deposed, master *instance) {
+	t.Helper()
 	deposed = start(t, "a", combined(options...))
 	master = start(t, "b", combined(options...))
 	deposed.promote(1)
-	deposed.write("0", asFinished, "shared")
+	deposed.change(shared)
 	deposed.lead(1, master)
 	awaitSameCopy(t, deposed, master)
 
@@ -21,7 +30,7 @@ func splitMasters(t *testing.T, options ...func(*Config)) (deposed, master *inst
 }
 
 // change applies steps such as "k=1", which writes, "k~1", which writes in flight, and "k-", which removes. The step
-// "flood" pushes all earlier records out of a log of 1 MiB.
+// "flood" pushes all earlier records out of a log of 1 MiB, and "forget" drops what the copy knows of its removals.
 func (i *instance) change(steps string) {
 	i.t.Helper()
 	for step := range strings.FieldsSeq(steps) {
@@ -29,6 +38,9 @@ func (i *instance) change(steps string) {
 			i.write(value, asFinished, key)
 		} else if key, value, isWrite := strings.Cut(step, "~"); isWrite {
 			i.write(value, asInFlight, key)
+		} else if step == "forget" {
+			i.change("forgotten-")
+			i.withReplica(func(r *replica) { r.removals = recentRemovals{knownAfter: r.log.Last()} })
 		} else if step == "flood" {
 			i.putSized("flood", MaxValue, asFinished)
 			i.putSized("flood", MaxValue, asFinished)
@@ -74,16 +86,26 @@ func TestDivergedChangeIsAppliedOrReported(t *testing.T) {
 		"the same on each side": {"shared- k=1", "shared- k=1", entries{"k": "1"}, ""},
 		"an old entry is proof": {"shared=1", "flood", entries{"shared": "1"}, ""},
 
+		"a new key, and a short log": {"k=1", "flood", entries{"shared": "0", "k": "1"}, ""},
+		"a removal, and a short log": {"shared- marker- flood", "", entries{}, ""},
+		"work is finished as it was": {"marker=0", "", entries{"shared": "0", "marker": "0"}, ""},
+		"the master has ended work":  {"marker~1 flood", "marker- flood", entries{"shared": "0"}, ""},
+		"removals are forgotten":     {"k=1", "forget flood", entries{"shared": "0", "k": "1"}, "undone a removal"},
+
 		"two updates":               {"shared=1", "shared=2", entries{"shared": "2"}, `the key "shared"`},
 		"the master has removed it": {"shared=1", "shared-", entries{}, `the key "shared"`},
 		"removed while missing":     {"k=1", "k-", entries{"shared": "0"}, `the key "k"`},
 		"a removal and an update":   {"shared-", "shared=2", entries{"shared": "2"}, `the key "shared"`},
 		"the master's log is short": {"k=1", "k- flood", entries{"shared": "0"}, `the key "k"`},
-		"the slave's log is short":  {"shared- flood", "", entries{"shared": "0"}, `the key "shared"`},
 		"many":                      {"1=a 2=a 3=a 4=a 5=a 6=a", "1- 2- 3- 4- 5- 6- shared-", entries{}, "and 1 more"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			deposed, master := splitMasters(t, withLogOfOneMiB)
+			shared := "shared=0"
+			if strings.Contains(tt.deposed, "marker") {
+				shared += " marker~0"
+			}
+
+			deposed, master := splitMastersAfter(t, shared, withLogOfOneMiB)
 			deposed.change(tt.deposed)
 			master.change(tt.master)
 			deposed.rejoin(master)
@@ -91,8 +113,42 @@ func TestDivergedChangeIsAppliedOrReported(t *testing.T) {
 			if got := master.contents(); !maps.Equal(got, tt.want) {
 				t.Errorf("the entries are %v, want %v", got, tt.want)
 			}
-			if got := deposed.lossReports() + master.lossReports(); !textMatches(got, tt.wantReport) {
-				t.Errorf("the report is %q, want one with %q", got, tt.wantReport)
+			if got := master.entriesInFlight(); len(got) > 0 {
+				t.Errorf("in flight are %q, want none", got)
+			}
+			for _, i := range []*instance{deposed, master} {
+				if got := i.lossReports(); !textMatches(got, tt.wantReport) {
+					t.Errorf("the report of %s is %q, want one with %q", i.cfg.Name, got, tt.wantReport)
+				}
+			}
+		})
+	}
+}
+
+// Both masters write the same key. A master whose lease has ended acknowledges nothing, so its write is no loss.
+func TestConflictIsALossOnlyIfTheWriteWasAcknowledged(t *testing.T) {
+	for lease, wantReport := range map[time.Duration]string{math.MaxInt64: `the key "shared"`, 0: ""} {
+		t.Run(fmt.Sprint("lease=", lease), func(t *testing.T) {
+			deposed := start(t, "a", synchronous)
+			master := start(t, "b", synchronous)
+			deposed.promote(1)
+			deposed.lead(1, master)
+			awaitSameCopy(t, deposed, master)
+
+			// The successor takes over, and the former master commits a write alone.
+			deposed.withReplica(func(*replica) { deposed.cfg.Lease = func() time.Duration { return lease } })
+			master.promote(9)
+			await(t, "the former master is alone", func() bool { return len(deposed.Status().Followers) == 0 })
+			deposed.withReplica(func(r *replica) {
+				deposed.putWithoutLimits(r.tables[0], "shared", []byte("1"), deposed.now(), asFinished)
+				deposed.releaseCommitted()
+			})
+
+			master.change("shared=2")
+			deposed.rejoin(master)
+
+			if got := deposed.lossReports() + master.lossReports(); !textMatches(got, wantReport) {
+				t.Errorf("the report is %q, want one with %q", got, wantReport)
 			}
 		})
 	}

@@ -21,9 +21,12 @@ type divergedHeader struct {
 // These bits of divergedHeader.Flags store the fields of divergedEntry with the same names. The header also has the
 // bits oplog.FlagInFlight and oplog.FlagWasInFlight.
 const (
-	flagCommitted     = 2
-	flagWorkCompleted = 4
-	flagRemoval       = 8
+	flagCommitted      = 2
+	flagWorkCompleted  = 4
+	flagRemoval        = 8
+	flagUnacknowledged = 16
+	flagLost           = 64
+	flagDoubtful       = 128
 )
 
 const divergedHeaderSize = oplog.MaxValue - MaxValue // size of an encoded divergedHeader in bytes
@@ -59,6 +62,10 @@ type divergedEntry struct {
 	isRemoval      bool // the former master has removed the key; dropped is set too, because there is no value to list
 	dropped        bool // the entry was removed, and is only remembered so that no slave brings it back
 
+	isUnacknowledged bool // its slave knows that no caller has had the change acknowledged
+	isLost           bool // the master has gone on without the change, although it may have been acknowledged
+	isDoubtful       bool // the master has applied the change, although it may have removed the key
+
 	// appliedAsRecord is the record by which this instance, as master, has made the change a current one, or 0.
 	appliedAsRecord uint64
 }
@@ -68,7 +75,8 @@ type divergedEntry struct {
 func (o *divergedEntry) record(cache uint8) *oplog.Record {
 	flags := boolByte(o.inFlight)*oplog.FlagInFlight | boolByte(o.committed)*flagCommitted
 	flags |= boolByte(o.wasInFlight)*oplog.FlagWasInFlight | boolByte(o.workCompleted)*flagWorkCompleted
-	flags |= boolByte(o.isRemoval) * flagRemoval
+	flags |= boolByte(o.isRemoval)*flagRemoval | boolByte(o.isUnacknowledged)*flagUnacknowledged
+	flags |= boolByte(o.isLost)*flagLost | boolByte(o.isDoubtful)*flagDoubtful
 	head := divergedHeader{o.term, o.originalRecord, flags}
 	v, _ := binary.Append(make([]byte, 0, divergedHeaderSize+len(o.value)), binary.BigEndian, head)
 
@@ -102,6 +110,10 @@ func parseDiverged(table string, rec *oplog.Record) (*divergedEntry, error) {
 		workCompleted:  h.Flags&flagWorkCompleted != 0,
 		isRemoval:      h.Flags&flagRemoval != 0,
 		dropped:        rec.Op == oplog.OpDivergedDropped,
+
+		isUnacknowledged: h.Flags&flagUnacknowledged != 0,
+		isLost:           h.Flags&flagLost != 0,
+		isDoubtful:       h.Flags&flagDoubtful != 0,
 	}, nil
 }
 
@@ -139,6 +151,10 @@ func (r *replica) addDiverged(t *table, rec *oplog.Record, n uint64) error {
 	}
 	if own := r.pendingDiverged[o.divergedID]; own != nil && own.originalRecord <= o.originalRecord {
 		delete(r.pendingDiverged, o.divergedID)
+		r.losses.note(o)
+	}
+	if o.isRemoval && n != unloggedDivergedRecord {
+		r.noteRemoval(t, o.key, oplog.OpRemove, n)
 	}
 
 	old := r.diverged[o.divergedID]
@@ -210,7 +226,7 @@ func (t *table) dropDiverged(key string) {
 }
 
 // findDiverged returns the entries that would be lost if the copy newer replaced this one. They were written after the
-// record with the number forked, where the two logs diverge. The limit maxDiverged does not apply to entries in flight.
+// record with the number forked, where the two logs diverge.
 //
 // It calls pause before each entry. If pause returns false, the copies may have changed, and findDiverged
 // gives up and returns false.
@@ -225,33 +241,26 @@ func (r *replica) findDiverged(newer *replica, forked uint64, pause func() bool)
 		}
 	}
 
-	// Collect all entries in flight first. Finished ones are added only while the total is below maxDiverged.
-	for _, inFlight := range []bool{true, false} {
-		for _, t := range r.tables {
-			same := newer.tableNamed(t.spec.Name)
-			for i := range t.slots.highWaterMark {
-				if !pause() {
-					return nil, false
-				}
-				e := t.slots.at(i).entry
-				if e == nil || e.inFlight != inFlight || e.recordNumber <= forked {
-					continue
-				}
-
-				hasRoom := inFlight || t.isArchive() || len(all) < maxDiverged
-				if hasRoom && (same == nil || !same.hasValue(e.key(), e.value(), inFlight)) {
-					id := divergedID{t.spec.Name, strings.Clone(e.key()), r.termAt(e.recordNumber)}
-					add(&divergedEntry{
-						divergedID:     id,
-						value:          bytes.Clone(e.value()),
-						originalRecord: e.recordNumber,
-						writtenAt:      e.writtenAt,
-						inFlight:       e.inFlight,
-						wasInFlight:    !inFlight && t.wasInFlight(e),
-						committed:      e.recordNumber <= r.knownCommitPoint,
-					})
-				}
+	for _, t := range r.tables {
+		same := newer.tableNamed(t.spec.Name)
+		for i := range t.slots.highWaterMark {
+			if !pause() {
+				return nil, false
 			}
+
+			e := t.slots.at(i).entry
+			if e == nil || e.recordNumber <= forked || (same != nil && same.hasValue(e.key(), e.value(), e.inFlight)) {
+				continue
+			}
+			add(&divergedEntry{
+				divergedID:     divergedID{t.spec.Name, strings.Clone(e.key()), r.termAt(e.recordNumber)},
+				value:          bytes.Clone(e.value()),
+				originalRecord: e.recordNumber,
+				writtenAt:      e.writtenAt,
+				inFlight:       e.inFlight,
+				wasInFlight:    !e.inFlight && t.wasInFlight(e),
+				committed:      e.recordNumber <= r.knownCommitPoint,
+			})
 		}
 	}
 

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
-	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 )
 
 // A copy that receives a dropped diverged entry in a snapshot remembers it, but does not list it for users.
@@ -216,30 +215,15 @@ func TestListedEntriesAreOfferedAgainUnlessDroppedOrLoggedBeforeTheFork(t *testi
 	}
 }
 
-// More than maxDiverged entries in flight have diverged. The search returns them all, and the archive's promise. It
-// omits only the ordinary finished entry.
-func TestLimitOfDivergedEntriesSparesThoseInFlightAndTheArchive(t *testing.T) {
+func TestSearchForDivergedEntriesHasNoLimit(t *testing.T) {
 	old := newStoreCopy(t)
-	old.addArchive()
-	old.finish("finished", "v")
 	x := old.defaultTable()
 	for n := range maxDiverged + 1 {
-		x.set(nil, strconv.Itoa(n), nil, old.log.Last(), 0, asInFlight)
+		x.set(nil, strconv.Itoa(n), nil, old.log.Last(), 0, asFinished)
 	}
 
-	all, _ := old.findDiverged(newStoreCopy(t).replica, 0, storeNoPause)
-	var finished []*divergedEntry
-	for _, o := range all {
-		if !o.inFlight {
-			finished = append(finished, o)
-		}
-	}
-
-	if got := len(all) - len(finished); got != maxDiverged+1 {
-		t.Errorf("%d entries in flight have diverged, want all %d", got, maxDiverged+1)
-	}
-	if len(finished) != 1 || finished[0].table != archive.Name {
-		t.Errorf("the finished diverged entries are %q, want only the promise", describeDiverged(finished))
+	if all, _ := old.findDiverged(newStoreCopy(t).replica, 0, storeNoPause); len(all) != maxDiverged+1 {
+		t.Errorf("%d entries have diverged, want all %d", len(all), maxDiverged+1)
 	}
 }
 

@@ -467,11 +467,11 @@ func TestTableRemembersWhenItsNewestRemovedMessageWasFinished(t *testing.T) {
 	}
 }
 
-func TestFinishedEntryDoesNotStandForTheSameValueInFlight(t *testing.T) {
+func TestSameValueInAnotherStateDiffers(t *testing.T) {
 	for _, tt := range []struct{ storedInFlight, soughtInFlight, want bool }{
 		{false, false, true},
 		{false, true, false},
-		{true, false, true},
+		{true, false, false},
 		{true, true, true},
 	} {
 		t.Run(fmt.Sprintf("stored=%v,sought=%v", tt.storedInFlight, tt.soughtInFlight), func(t *testing.T) {

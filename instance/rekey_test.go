@@ -19,6 +19,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/broadcast"
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/events"
 	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
@@ -135,6 +136,13 @@ func newTalker(t *testing.T, a *air, id byte, keys string) *talker {
 	if k.broadcast, err = broadcast.New(broadcast.Config{Conn: p, Codec: out}); err != nil {
 		t.Fatal(err)
 	}
+
+	// The manager never runs, but the cache reads its lease.
+	noMachine := func(time.Duration) (failover.Machine, error) { return nil, nil }
+	if k.manager, err = failover.New(failover.Config{NewMachine: noMachine}); err != nil {
+		t.Fatal(err)
+	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- k.listen.Run(ctx) }()

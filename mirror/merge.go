@@ -14,11 +14,14 @@ import (
 // records of the same message. A record with [Message].PartOf that only the other side has is kept, because its
 // producer was allowed to run.
 //
-// Runs of package flow are not merged, because each consists of several records.
+// Runs of package flow are not combined, because each consists of several records; see mergeRuns.
 func Merge(current, diverged []byte) (merged []byte, inFlight bool) {
 	theirs, err := Unmarshal(diverged)
-	if err != nil || theirs.Flow() {
+	if err != nil {
 		return nil, false
+	}
+	if theirs.Flow() {
+		return mergeRuns(current, diverged, theirs.State), false
 	}
 
 	if current == nil {
@@ -49,6 +52,24 @@ func Merge(current, diverged []byte) (merged []byte, inFlight bool) {
 		return theirs.withCompletionsOf(&ours, diverged) // another workflow still has to finish
 	}
 	return ours.withCompletionsOf(&theirs, current)
+}
+
+// mergeRuns chooses between two records of a run, of which the diverged one has the given state. That one is taken only
+// if it is done, and the master has no record. The master's record stands for both if it is done, or has ended in the
+// same way. Otherwise the result is nil.
+func mergeRuns(current, diverged []byte, state State) []byte {
+	if current == nil && state == Done {
+		return diverged
+	}
+
+	ours, err := Unmarshal(current)
+	if err != nil || !ours.Flow() || state == InFlight {
+		return nil
+	}
+	if ours.State == Done || ours.State == state {
+		return current
+	}
+	return nil
 }
 
 // supersedes compares two versions of a message from the sides of a split. It reports whether the workflow that is

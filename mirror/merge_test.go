@@ -23,6 +23,7 @@ func TestMergeKeepsCompletionsOfBothSides(t *testing.T) {
 	parcel := record(InFlight, "")
 	parcel.PartOf = "order"
 	run := &Message{ID: codec.RunPrefix + "1", State: Done, Payload: []byte(codec.FlowMark)}
+	failedRun := &Message{ID: run.ID, State: Failed, Payload: run.Payload}
 	encode := func(m *Message) []byte {
 		if m == nil {
 			return nil
@@ -49,7 +50,12 @@ func TestMergeKeepsCompletionsOfBothSides(t *testing.T) {
 		"unknown here, failed there":       {nil, failed, nil},
 		"failed here, in flight there":     {failed, open, nil},
 		"another message with that id":     {stamped, restamped, nil},
-		"a run":                            {nil, run, nil},
+		"a run that is done there":         {nil, run, run},
+		"a run that is done on both sides": {run, run, run},
+		"a run that is done only here":     {run, failedRun, run},
+		"a run that has failed on both":    {failedRun, failedRun, failedRun},
+		"a run that is done only there":    {failedRun, run, nil},
+		"a run that has failed there":      {nil, failedRun, nil},
 		"two workflows are done":           {done, record(Done, "bill"), record(Done, "ship", "bill")},
 		"another workflow is open here":    {record(InFlight, "bill"), done, record(InFlight, "bill", "ship")},
 		"another workflow is open there":   {done, record(InFlight, "bill"), record(InFlight, "bill", "ship")},

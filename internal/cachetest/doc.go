@@ -17,6 +17,9 @@
 // TestModel/full plays histories on caches that are full by bytes. It checks that a copy keeps every entry when its
 // file is reopened with unchanged settings, or when it is promoted while it is in sync.
 //
+// TestModel/pair plays two instances without a quorum through splits and staggered starts, with a full cache and a
+// wrapped log. It checks each acknowledged write and each done id, and fails on a false alarm as on a missing one.
+//
 // TestCommitModel runs a fifth as many schedules on caches that commit by a quorum, with disks that lose what was
 // not synced. It checks that every later master has what a master has acknowledged or shown to a reader.
 //

@@ -13,7 +13,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"testing/synctest"
 	"time"
@@ -286,7 +285,7 @@ func (i *Instance) event(e cache.Event) {
 		i.between = append(i.between, status)
 	}
 	i.events[e.Type]++
-	if e.Type == cache.EventMaybeLost && strings.Contains(e.Detail, "evicted") {
+	if e.Type == cache.EventMaybeLost {
 		l.Count[onlyListed]++
 	}
 	l.Count[e.Type.String()]++

@@ -33,6 +33,7 @@ const (
 // fullHistory is a cluster of three instances, and the source of its random steps.
 type fullHistory struct {
 	t      *testing.T
+	kind   string // the name of the subtest of TestModel
 	seed   uint64
 	rng    *rand.Rand
 	fabric *Fabric
@@ -58,6 +59,7 @@ type fullCopy struct {
 func playFullHistory(t *testing.T, seed uint64) map[string]int {
 	h := &fullHistory{
 		t:      t,
+		kind:   "full",
 		seed:   seed,
 		rng:    rand.New(rand.NewPCG(seed, 0xf011)),
 		fabric: NewFabric(seed),
@@ -88,8 +90,8 @@ func playFullHistory(t *testing.T, seed uint64) map[string]int {
 
 func (h *fullHistory) failf(format string, a ...any) {
 	h.t.Helper()
-	h.t.Fatalf("%s\nreplay: go test ./internal/cachetest -run TestModel/full -schedules 1 -seed %d",
-		fmt.Sprintf(format, a...), h.seed)
+	h.t.Fatalf("%s\nreplay: go test ./internal/cachetest -run TestModel/%s -schedules 1 -seed %d",
+		fmt.Sprintf(format, a...), h.kind, h.seed)
 }
 
 func (h *fullHistory) must(err error) {

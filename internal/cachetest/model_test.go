@@ -54,6 +54,17 @@ func TestModel(t *testing.T) {
 			})
 		}
 	})
+	t.Run("pair", func(t *testing.T) {
+		for n := range uint64(max(min(*schedules, 4), *schedules/8)) {
+			t.Run(fmt.Sprint(*seed+n), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					for what, n := range playPairHistory(t, *seed+n) {
+						total[what] += n
+					}
+				})
+			})
+		}
+	})
 	for _, what := range slices.Sorted(maps.Keys(total)) {
 		t.Logf("%8d %s", total[what], what)
 	}
@@ -71,7 +82,7 @@ func TestModel(t *testing.T) {
 		"starts in vain", "done orders merged", "pulls from peers",
 		"diverged writes applied",
 		"full caches: amendments", "full caches: snapshots", "full caches: pulls", "full caches: diverged entries",
-		"full caches: archived ids",
+		"full caches: archived ids", "pairs: conflicts",
 	} {
 		if total[what] == 0 {
 			t.Errorf("no schedule had any %s", what)

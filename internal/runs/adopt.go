@@ -102,6 +102,8 @@ func (t *term) reconcile() {
 			arrived = append(arrived, key)
 		case r != nil && !exists:
 			t.forget(r)
+		case r != nil && !e.InFlight && !r.dirty && e.N > r.saved.N:
+			t.adoptEnd(r)
 		// The run has ended. Either its end is about to be committed, or the run may be evicted.
 		case r != nil && !e.InFlight:
 			t.inFlight.toRecheck[key] = true
@@ -109,6 +111,23 @@ func (t *term) reconcile() {
 		t.releasePages(key)
 	}
 	t.adoptAll(arrived)
+}
+
+// adoptEnd removes a run from the term, because the cache has adopted its end from the other side of a split.
+func (t *term) adoptEnd(r *run) {
+	rec, _ := t.store.load(r.key)
+	hasEnded := rec != nil && !rec.pinned()
+	if !hasEnded || (r.parent != "" && t.reportEnd(rec) != nil) {
+		t.inFlight.toRecheck[r.key] = true
+		return
+	}
+
+	if r.end != nil && r.end.outcome.State == "" {
+		r.end.outcome = rec.outcome()
+		close(r.end.committed)
+	}
+	r.parent = ""
+	t.forget(r)
 }
 
 // adoptImported adopts the runs that have appeared in the cache since the last reconcile, so that a start right after

@@ -59,6 +59,24 @@ func TestSignalWakesARunThatWasNotReadYet(t *testing.T) {
 	}
 }
 
+// The other side of a split has completed a sleeping run, and the cache has adopted that record.
+func TestAdoptedEndOfASleeperReachesItsWaiters(t *testing.T) {
+	a, term := unreadTerm(t, 1)
+	term.inheritRuns()
+	end := term.endOf("flow/w/0")
+
+	rec, err := a.store.load("flow/w/0")
+	a.must(err)
+	rec.State = flowapi.Done
+	_, err = a.store.save(rec)
+	a.must(err)
+
+	term.reconcile()
+	if open := term.tallies()["w"].open; open != 1 || end.outcome.State != flowapi.Done {
+		t.Errorf("%d runs are open, and the waiters get %+v; want 1, and that the run is done", open, end.outcome)
+	}
+}
+
 // After many other changes the cache reports only what is still in flight.
 func TestRemovedSleeperIsForgotten(t *testing.T) {
 	for _, others := range []int{0, 2000} {
