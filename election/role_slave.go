@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 )
 
 // claimTurn holds the time at which this slave may try to become master. The times are staggered, so that the most
@@ -223,6 +224,8 @@ func (m *eligibility) whyPaused() string {
 	switch {
 	case m.wasRemoved() && !m.state.Reigns():
 		return removedMessage
+	case m.copyIsUnreadable && !m.state.Reigns():
+		return announce.UnreadableCopy
 	case m.now < m.pauseUntil:
 		return m.pauseReason
 	case m.disk.saveFailed && m.cfg.Quorum > 0:

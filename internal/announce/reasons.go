@@ -61,3 +61,7 @@ func (r Reasons) First() Reasons { return r & -r }
 
 // Number returns the index of the bit that is set in r. Exactly one bit must be set.
 func (r Reasons) Number() int { return bits.TrailingZeros16(uint16(r)) }
+
+// UnreadableCopy explains the pause of an instance whose copy of the cache has a newer format.
+const UnreadableCopy = "a later release has written its copy of the cache, so it waits for a peer's copy; " +
+	"install that release again, restore a backup, or force its promotion to begin with an empty cache"

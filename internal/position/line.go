@@ -144,6 +144,11 @@ func (m *Machine) moveUp() {
 		return
 	}
 
+	// The slaves that are configured to stand ahead may be starting too, and not have sent a ping yet.
+	if m.cfg.Position > 0 && m.now < m.started+m.timers.timeout {
+		return
+	}
+
 	ahead := 0
 	stay := false
 	for _, p := range m.line() {
@@ -165,7 +170,8 @@ func (m *Machine) moveUp() {
 // instances.
 func (m *Machine) mayBecomeMaster() bool {
 	isWilling := m.cfg.Candidate && !m.disk.Drained && !m.leaving
-	return isWilling && !m.unhealthy && m.now >= m.pauseUntil
+	isFit := !m.unhealthy && !m.copyIsUnreadable
+	return isWilling && isFit && m.now >= m.pauseUntil
 }
 
 // leaveLine removes this slave from the order of takeover, once it is not allowed to become master. Otherwise

@@ -42,6 +42,8 @@ type Machine struct {
 	pauseWhy    string        // reason why this instance does not become master before pauseUntil; shown in the status
 	healthPause time.Duration // see election.Health.NoClaimFor
 
+	copyIsUnreadable bool // as last reported in election.LogAt, unless an operator has forced a promotion since
+
 	unhealthy bool
 	leaving   bool   // this instance has received election.Stop
 	hasLeft   bool   // this instance has reported election.EventStopped, and sends nothing more
@@ -113,7 +115,10 @@ func (m *Machine) Step(now time.Duration, in election.Input) election.Output {
 		m.drain()
 	case election.Resume:
 		m.resume()
+	case election.LogAt:
+		m.copyIsUnreadable = in.Unreadable
 	case election.Promote:
+		m.copyIsUnreadable = m.copyIsUnreadable && (!in.Force || m.master != nil)
 		m.promoteByOrder()
 	case election.Stop:
 		m.leaving = true

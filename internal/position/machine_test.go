@@ -208,8 +208,15 @@ func TestGap(t *testing.T) {
 	w := newWorld(t, c)
 	w.to(5*sec).master(id(0x99)).slave(id(0x10), 1).slave(java(0x60), 12)
 	w.to(6*sec).want("follow 99:0", "ping slave 9000", "slave", "place 9000")
-	w.to(9*sec).want("ping slave 13", "place 13").to(15 * sec).want("ping slave 13")
-	w.slave(java(0x60), 1000).want("place 2").to(20 * sec).want("ping slave 2")
+	for w.now < timeout+every {
+		w.master(id(0x99)).slave(id(0x10), 1).slave(java(0x60), 12).pass(sec)
+	}
+	if w.m.place.n != 13 {
+		t.Errorf("after the timeout it stands at %d, want 13", w.m.place.n)
+	}
+	if w.pass(2*every).slave(java(0x60), 1000); w.m.place.n != 2 {
+		t.Errorf("behind the first slave it stands at %d, want 2", w.m.place.n)
+	}
 
 	// The end of the line is a place that a ping can tell.
 	w = newWorld(t, config()).become()
@@ -226,7 +233,7 @@ func TestTwins(t *testing.T) {
 		c := config()
 		c.Self, c.Position = fixed(0x50), 3
 		w := newWorld(t, c)
-		for w.now < 10*sec {
+		for w.now < timeout+every {
 			w.master(id(0x99)).slave(tt.other, 3)
 			w.pass(sec)
 		}

@@ -29,6 +29,10 @@ func (m *Machine) View(now time.Duration) election.View {
 	if m.now < m.pauseUntil {
 		v.Pause = m.pauseWhy
 		v.PauseLeft = m.pauseUntil - m.now
+	} else if m.copyIsUnreadable {
+		v.Unhealthy = true
+		v.Why |= announce.ReasonPaused
+		v.Pause = announce.UnreadableCopy
 	}
 
 	if m.state == heartbeat.StateSlave {
