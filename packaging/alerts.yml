@@ -73,7 +73,7 @@ groups:
             Start the silent instance, open the firewall, or add the source address of its heartbeats to `failover.peers`. If a member will not return, run `interlok-ha members rm NAME`.
             {{- else if eq $labels.code "key" -}}
             An instance of this cluster has a different cluster key, or none.
-            If a second `init` has founded another cluster, discard one of the two. Otherwise give all instances the same key. Do not use `promote --force`.
+            If a second `init` has founded another cluster, discard one of the two. Otherwise give all instances the same key, and add a first key only as the manual says. Do not use `promote --force`.
             {{- else if eq $labels.code "generation" -}}
             The instances differ in `failover.cluster.generation`. Each generation can elect its own master, so the service may run twice.
             Stop the instances with the lower generation, and give them the higher one. Do not use `promote --force`.

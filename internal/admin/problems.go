@@ -199,7 +199,7 @@ var problemTable = []ProblemEntry{
 		Code:    ProblemKey,
 		Meaning: "An instance of this cluster has a different cluster key, or none.",
 		Remedy: "If a second `init` has founded another cluster, discard one of the two. Otherwise give all " +
-			"instances the same key. Do not use `promote --force`.",
+			"instances the same key, and add a first key only as the manual says. Do not use `promote --force`.",
 		Manual: "operating.md#change-the-key",
 	},
 	{

@@ -45,7 +45,7 @@ func TestEverydayFaults(t *testing.T) {
 		{"another interface at boot", "", nil, (*scene).interfaceLate},
 		{"names late", "failover.peers=node1;node2;node3", (*scene).byName, (*scene).namesLate},
 		{"first key", "", nil, (*scene).firstKey},
-		{"another key", "", nil, (*scene).anotherKey},
+		{"another key", quorum, nil, (*scene).anotherKey},
 		{"cache port closed", "", nil, (*scene).cacheClosed},
 		{"link-local group", "failover.group=ff02::2710", nil, func(s *scene) *lab.Instance { return s.master }},
 		{"one of two networks", "failover.interface=eth0,eth1", (*scene).twoNetworks, (*scene).oneFails},

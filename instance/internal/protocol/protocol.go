@@ -31,6 +31,8 @@ type Config struct {
 	Target   shell.Target         // the cluster on which advised commands act
 	ID       heartbeat.InstanceID // random bytes; see [Protocol.ID]
 	Drop     func(from netip.AddrPort, p *heartbeat.Packet) bool
+	// Unsigned receives each packet that is dropped for lack of a signature, and must not keep it. It may be nil.
+	Unsigned func(*heartbeat.Packet)
 	Log      zerolog.Logger
 
 	Election func() election.Config // returns the configuration of the election, if one is held
