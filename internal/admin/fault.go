@@ -42,6 +42,8 @@ type Error struct {
 	Detail string
 	// Mend is advice on how to fix the error. It may be empty.
 	Mend string
+	// Remedy is set if Mend is about the flags of a command line. It gives that advice as a whole command.
+	Remedy *Remedy
 	// Taken is how many of the steps or lines in the request were recorded before the error.
 	Taken int
 	// State is "in-flight" or "done", the state of the message, if Kind is "duplicate". It is "unsupported" if the
@@ -87,6 +89,8 @@ type Problem struct {
 	Kind Kind `json:"kind"`
 	// Mend says how to fix the error.
 	Mend string `json:"mend,omitempty"`
+	// Remedy is set if the fix needs the command line. It has the whole command, and says where to run it.
+	Remedy *Remedy `json:"remedy,omitempty"`
 	// Taken is the number of steps or lines in the request that were accepted before the error.
 	Taken *int `json:"taken,omitempty"`
 	// State is the message's state: "in-flight" or "done" if Kind is "duplicate", and "cancelled" if a cancel has

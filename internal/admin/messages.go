@@ -71,6 +71,10 @@ type MessageQuery struct {
 	OrderKey string
 	// Label selects the messages that have exactly this label. It is written as NAME=VALUE.
 	Label string
+	// ExactFirst puts the messages whose whole id is Search before all others in a list.
+	ExactFirst bool
+	// After makes a list begin after this place; see [MessagePage].Next.
+	After Cursor
 }
 
 // Message describes a message of the hooks, or a run of a workflow.
@@ -182,6 +186,10 @@ type MessagePage struct {
 	Messages []Message `json:"messages"`
 	// Matches is the number of all messages that match the query.
 	Matches int `json:"matches"`
+	// Before is how many of them are on earlier pages.
+	Before int `json:"before,omitempty"`
+	// Next is the value of the parameter "after" that returns the next page. It is empty on the last page.
+	Next string `json:"next,omitempty"`
 	MessageSource
 	// CompleteSince is set if matching messages may have been evicted. All evicted ones ended before this time.
 	CompleteSince *Time `json:"completeSince,omitempty"`

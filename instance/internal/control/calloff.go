@@ -69,11 +69,16 @@ func lastFailure(events <-chan admin.Event) (why string) {
 // calledOffError returns the error for an order whose handover the election has ended for the given reason. laggard is
 // the last slave for whose copy the handover has waited, or "".
 func (c *Control) calledOffError(why, laggard string) error {
-	hint := apierror.SeeStatus(c.cfg.Target)
-	if laggard != "" && strings.HasPrefix(why, laggard+" ") {
-		hint = c.cfg.Target.Sprintf("the service works on here; try again when %s has received %s, "+
-			"or accept an outage until then with: %s",
-			laggard, diagnose.Backlog(c.cfg.Slaves(), laggard), shell.Interlok("drain --force"))
+	e := &admin.Error{Kind: admin.KindRefused, Detail: "nobody took over: " + why}
+	if laggard == "" || !strings.HasPrefix(why, laggard+" ") {
+		e.Mend = apierror.SeeStatus(c.cfg.Target)
+		return e
 	}
-	return apierror.New(admin.KindRefused, "nobody took over: "+why, hint)
+
+	backlog := diagnose.Backlog(c.cfg.Slaves(), laggard)
+	e.Mend = c.cfg.Target.Sprintf("the service works on here; try again when %s has received %s, "+
+		"or accept an outage until then with: %s", laggard, backlog, shell.Interlok("drain --force"))
+	e.Remedy = c.forcedDrain("Try again when "+laggard+" has received "+backlog+", or force a drain.",
+		"A forced drain stops the service until then.")
+	return e
 }

@@ -164,3 +164,42 @@ func TestListSaysWhetherAnyRunNeedsItsOrderKey(t *testing.T) {
 		}
 	}
 }
+
+func TestPagesListEachMatchOnceAndAnExactIDFirst(t *testing.T) {
+	m := newMaster(t)
+	now := time.Now()
+	for n := range 1500 { // Seven messages share each time, so a page can end among them.
+		m.store(n, admin.MessageDone, now.Add(time.Duration(n/7-300)*time.Second))
+	}
+
+	arrivals := 5000
+	for _, tt := range []struct{ search, wantFirst string }{
+		{"", ""}, {"O-1", "o-1"}, {"o-12", "flow/w0/o-12"},
+	} {
+		q := admin.MessageQuery{Search: tt.search, ExactFirst: true, Limit: math.MaxInt}
+		want := keysOf(m.List(t.Context(), q).Messages)
+		if tt.search != "" && want[0] != tt.wantFirst {
+			t.Errorf("the search for %q begins with %s, want %s", tt.search, want[0], tt.wantFirst)
+		}
+
+		var got []string
+		q.Limit = 37
+		for page := m.List(t.Context(), q); ; page = m.List(t.Context(), q) {
+			if wantBefore := page.Matches - len(want) + len(got); page.Before != wantBefore {
+				t.Fatalf("a page follows %d messages, want %d", page.Before, wantBefore)
+			}
+			got = append(got, keysOf(page.Messages)...)
+			if page.Next == "" {
+				break
+			}
+
+			// A new message must not shift the later pages.
+			arrivals++
+			m.store(arrivals, admin.MessageDone, now)
+			m.must(q.After.Set(page.Next))
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("the pages for %q have %v, want %v", tt.search, got, want)
+		}
+	}
+}

@@ -47,6 +47,7 @@ func problemOf(err error) admin.Problem {
 	p := admin.Problem{Kind: admin.KindOf(err), Detail: err.Error()}
 	if e, ok := errors.AsType[*admin.Error](err); ok {
 		p.Mend = e.Mend
+		p.Remedy = e.Remedy
 		p.State = e.State
 	}
 	if e, ok := errors.AsType[partialError](err); ok {

@@ -73,6 +73,8 @@ func (a *api) listMessages(_ http.ResponseWriter, r *http.Request) (any, error) 
 	q := admin.MessageQuery{Limit: defaultPage}
 	params := messageFilters(&q)
 	intParam(params, &q.Limit, "limit", admin.MaxMessages)
+	params.Var(&q.After, "after", "")
+	params.BoolVar(&q.ExactFirst, "exactFirst", false, "")
 	if err := readQuery(r, params); err != nil {
 		return nil, err
 	}

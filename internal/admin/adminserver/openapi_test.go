@@ -132,6 +132,14 @@ var parameters = map[string]object{
 		"description": "`search` also matches a whole idempotency key, and the errors of effects and steps",
 		"schema":      object{"type": "boolean"},
 	},
+	"exactFirst": {
+		"description": "the messages whose whole id is `search` come first",
+		"schema":      object{"type": "boolean"},
+	},
+	"messageAfter": {
+		"name": "after", "description": "the field `next` of the previous page",
+		"schema": object{"type": "string"},
+	},
 	"orderKey": {
 		"description": "only runs with exactly this order key",
 		"schema":      object{"type": "string"},
@@ -352,10 +360,12 @@ var operations = []operation{
 		params: []string{
 			"messageState", "phase", "workflow", "orderKey", "label", "search", "deep", "olderMs", "newerMs",
 			"messageLimit",
+			"exactFirst", "messageAfter",
 		},
 		answers: map[int]any{200: admin.MessagePage{}},
 		tries: []try{
 			{admin.MessagesPath + "?state=given-up&limit=1", "", 200}, {admin.MessagesPath + "?state=x", "", 400},
+			{admin.MessagesPath + "?after=17.by0x&exactFirst=1", "", 200}, {admin.MessagesPath + "?after=17", "", 400},
 		},
 	},
 	{
