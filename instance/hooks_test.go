@@ -11,6 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/instance/internal/work"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/test/system"
@@ -133,7 +134,7 @@ func TestOpenResetsMirror(t *testing.T) {
 		t.Fatal(err)
 	}
 	session := n.mirror.Deliveries().(ledger.Keeper).Ledger().NewSession()
-	_, err = session.Call(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Again, Workflow: "orders", Message: "o-17"})
+	_, err = session.Call(&call.BeginReport{Workflow: "orders", Message: "o-17"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 )
 
 // Only the master knows what is wrong with the messages, and how far each copy is behind. A slave requests that in the
@@ -38,11 +38,11 @@ type masterReports struct {
 }
 
 // consumers returns the consumers in the latest report.
-func (r *masterReports) consumers() ledger.Consumers {
+func (r *masterReports) consumers() notices.Consumers {
 	if last := r.latest.Load(); last != nil {
 		return last.Consumers
 	}
-	return ledger.Consumers{}
+	return notices.Consumers{}
 }
 
 // fetchedReport is the result of one request to a master.
@@ -59,7 +59,7 @@ func (n *Node) ownMasterReport() *peerinfo.MasterReport {
 	r := &peerinfo.MasterReport{
 		Advice:    n.workAdvice(),
 		Slaves:    n.caches.Stats().Slaves,
-		Consumers: n.ledger.Consumers(),
+		Consumers: n.notices.Consumers(),
 
 		HealthError: n.healthError(),
 	}

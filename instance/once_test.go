@@ -10,7 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 )
 
 // pauseProof has the settings of an instance that neither restarts its election nor loses its lease when its process is
@@ -78,7 +78,7 @@ func TestTakenIsKept(t *testing.T) {
 		t.Errorf("%+v, %v; want 3 of 10", a, err)
 	}
 	report("", "", start("left-1")) // it has its place
-	if _, err := n.ledger.NewSession().Call(ledger.Call{Op: ledger.OpCommit}); err != nil {
+	if _, err := n.ledger.NewSession().Call(&call.Commit{}); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 3 {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
@@ -77,10 +78,9 @@ func liveHeap() float64 {
 // BenchmarkArchiveWithRefunds measures the mean heap for an id if some orders are refunded, and so keep their effects.
 func BenchmarkArchiveWithRefunds(b *testing.B) {
 	const ids = 200_000
-	mark := ledger.MarkOf("refund", "")
-	undo := append(completedEffect(mark.Name, mark.ID, mark.Value), completedEffect("refund", "", nil)...)
+	undo := append([]call.Call{&call.Undo{Name: "refund"}}, completedEffect("refund", "", nil)...)
 	refusal := completedEffect("ship", "", nil)
-	refusal[1].Mode, refusal[1].Error = ledger.Permanent, "sold out"
+	refusal[1] = &call.EffectEnd{Name: "ship", Outcome: call.Permanent, Error: "sold out"}
 
 	for _, percent := range []int{1, 10, 50} {
 		b.Run(fmt.Sprint("percent=", percent), func(b *testing.B) {
@@ -91,7 +91,7 @@ func BenchmarkArchiveWithRefunds(b *testing.B) {
 				before := liveHeap()
 
 				for i := range ids {
-					calls := []ledger.Call{endsDone}
+					calls := []call.Call{endsDone}
 					if i%100 < percent {
 						charge := completedEffect("charge", "", fmt.Appendf(nil, `"receipt-%026d"`, i))
 						calls = append(slices.Concat(charge, refusal, undo), endsForGood)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
@@ -19,7 +20,7 @@ import (
 
 // due returns the ledger's answer to a poll of Resume.
 func (n *tinyNode) due(workflow string) []ledger.Due {
-	a, err := n.session.Call(ledger.Call{Op: ledger.OpDue, Workflow: workflow})
+	a, err := n.session.Call(&call.Due{Workflow: workflow})
 	succeeds(n.t, err)
 	return a.Due
 }
@@ -27,17 +28,17 @@ func (n *tinyNode) due(workflow string) []ledger.Due {
 // interrupt begins a delivery in a program that then dies.
 func (n *tinyNode) interrupt(workflow, id string) {
 	program := n.mirror.ledger.NewSession()
-	program.Post(ledger.Call{Op: ledger.OpBegin, Workflow: workflow, Message: id})
+	program.Post(&call.Begin{Workflow: workflow, Message: id})
 	program.Close()
 }
 
-var endsFailed = ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed, Error: "the carrier is closed"}
+var endsFailed = &call.End{Outcome: call.Failed, Error: "the carrier is closed"}
 
 // failMany lets count messages of a workflow fail beside Resume, so that they are due in a second.
 func (n *tinyNode) failMany(workflow string, count int) {
 	n.due(workflow)
 	for i := range count {
-		n.deliver(ledger.Call{Workflow: workflow, Message: fmt.Sprint(workflow, "-", i)}, endsFailed)
+		n.deliver(call.Begin{Workflow: workflow, Message: fmt.Sprint(workflow, "-", i)}, endsFailed)
 	}
 }
 
@@ -120,8 +121,8 @@ func TestDeliveryCostsTheSameBesideMessagesInFlight(t *testing.T) {
 		n.due("orders")
 		readsOfDelivery := func(id string) int {
 			before := *reads
-			n.deliver(ledger.Call{Workflow: "orders", Message: id}, endsFailed)
-			n.deliver(ledger.Call{Workflow: "orders", Message: id}, endsDone)
+			n.deliver(call.Begin{Workflow: "orders", Message: id}, endsFailed)
+			n.deliver(call.Begin{Workflow: "orders", Message: id}, endsDone)
 			return *reads - before
 		}
 
@@ -135,10 +136,10 @@ func TestDeliveryCostsTheSameBesideMessagesInFlight(t *testing.T) {
 
 func TestSearchForWhatIsSetAsideDecodesNoOtherMessage(t *testing.T) {
 	withMaster(t, func(t *testing.T, n *tinyNode) {
-		givenUp := endsFailed
+		givenUp := new(*endsFailed)
 		givenUp.Counts = true
-		n.deliver(ledger.Call{Workflow: "orders", Message: "given up", Attempts: 1}, givenUp)
-		n.deliver(ledger.Call{Workflow: "audit", Message: "given up elsewhere", Attempts: 1}, givenUp)
+		n.deliver(call.Begin{Workflow: "orders", Message: "given up", Attempts: 1}, givenUp)
+		n.deliver(call.Begin{Workflow: "audit", Message: "given up elsewhere", Attempts: 1}, givenUp)
 		n.failMany("orders", 1000)
 
 		var keys []string
@@ -346,7 +347,7 @@ func (m *agendaModel) changeOften(masters ...*tinyNode) {
 func (m *agendaModel) change(n *tinyNode) (what string) {
 	id := fmt.Sprint("o-", m.dice.IntN(12))
 	workflow := []string{"orders", "audit"}[m.dice.IntN(2)]
-	begin := ledger.Call{Workflow: workflow, Message: id}
+	begin := call.Begin{Workflow: workflow, Message: id}
 	named := n.mirror.named
 	ctx := context.Background()
 
@@ -356,9 +357,9 @@ func (m *agendaModel) change(n *tinyNode) (what string) {
 	}{
 		{"a failure", func() { n.due(workflow); n.deliver(begin, endsFailed) }},
 		{"a success", func() { n.deliver(begin, endsDone) }},
-		{"an eviction", func() { n.flood(ledger.Call{Workflow: workflow, Message: id + "-"}, 11) }},
+		{"an eviction", func() { n.flood(call.Begin{Workflow: workflow, Message: id + "-"}, 11) }},
 		{"a crash", func() { n.interrupt(workflow, id) }},
-		{"a broker's message", func() { begin.Mode = ledger.Ordered; n.deliver(begin, endsFailed) }},
+		{"a broker's message", func() { begin.Source = record.Ordered; n.deliver(begin, endsFailed) }},
 		{"a retry", func() { _ = n.mirror.ledger.Cancel(id); _ = n.mirror.ledger.Retry(id) }},
 		{"a removal", func() { _ = named.Remove(ctx, id) }},
 		{"a put", func() {

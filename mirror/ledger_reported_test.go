@@ -5,14 +5,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 )
 
 func TestReportedReadsOnlyWhatItsAnswerHasRoomFor(t *testing.T) {
 	withMaster(t, func(t *testing.T, n *tinyNode) {
 		var ids []string
 		list := func() {
-			a, err := n.session.Call(ledger.Call{Op: ledger.OpReported, Workflow: "files"})
+			a, err := n.session.Call(&call.Reported{Workflow: "files"})
 			succeeds(t, err)
 			ids = a.Reported
 		}
@@ -26,9 +26,9 @@ func TestReportedReadsOnlyWhatItsAnswerHasRoomFor(t *testing.T) {
 		few := testing.AllocsPerRun(3, list)
 
 		addFiles(500, 2000)
-		givenUp := endsFailed
+		givenUp := new(*endsFailed)
 		givenUp.Counts = true
-		n.deliver(ledger.Call{Workflow: "files", Message: "given up", Attempts: 1}, givenUp)
+		n.deliver(call.Begin{Workflow: "files", Message: "given up", Attempts: 1}, givenUp)
 
 		if many := testing.AllocsPerRun(3, list); many > 1.5*few {
 			t.Errorf("the call takes %v allocations for 2,000 files, want about the %v for 500", many, few)

@@ -11,7 +11,7 @@ func TestSearchForLooseEndsKeepsTheOrderOfEviction(t *testing.T) {
 	own := func(cfg *cache.Config) { cfg.MaxMessages = 100 }
 	for _, limit := range []func(*cache.Config){shared, own} {
 		withTinyMaster(t, limit, func(t *testing.T, _ *tinyCluster, a *tinyNode) {
-			l, end := a.mirror.ledger, endsDone
+			l, end := a.mirror.ledger, new(*endsDone)
 			end.Unread = "charge"
 			a.deliver(orderFor(0, "oldest"), end)
 			a.wantRuns(orderFor(0, "done"), 99, 99)

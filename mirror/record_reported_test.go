@@ -7,40 +7,46 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
 // report makes these calls for one message of the workflow "orders", in a session that ends afterwards.
-func (s *side) report(t *testing.T, id string, calls ...ledger.Call) {
+func (s *side) report(t *testing.T, id string, calls ...call.Call) {
 	t.Helper()
 	session := s.ledger.NewSession()
 	defer session.Close()
 
 	for _, c := range calls {
-		c.Workflow, c.Message = "orders", id
+		if template, isBegin := c.(*call.BeginReport); isBegin {
+			begin := *template
+			begin.Workflow = "orders"
+			begin.Message = id
+			c = &begin
+		}
 		if a, err := session.Call(c); err != nil || a.State != "" {
-			t.Fatalf("%s %s of %s: %q, %v", c.Op, c.Mode, id, a.State, err)
+			t.Fatalf("%s of %s: %q, %v", call.Operation(c), id, a.State, err)
 		}
 	}
 }
 
 var (
-	beginAgain   = ledger.Call{Op: ledger.OpBegin, Mode: ledger.Again}
-	beginOnce    = ledger.Call{Op: ledger.OpBegin, Mode: ledger.Once}
-	endCompleted = ledger.Call{Op: ledger.OpEnd, Mode: ledger.Completed}
-	endFailed    = ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed, Error: "no stock"}
+	beginAgain   = &call.BeginReport{}
+	beginOnce    = &call.BeginReport{Once: true}
+	endCompleted = &call.End{Outcome: call.Completed}
+	endFailed    = &call.End{Outcome: call.Failed, Error: "no stock"}
 )
 
 func TestReportedMessageHasTheFormOf0130(t *testing.T) {
 	a, b := pair(t)
 	a.report(t, "o-1",
-		ledger.Call{Op: ledger.OpBegin, Mode: ledger.Again, Payload: []byte("spoon"), Stamp: "17", Redelivers: true},
-		ledger.Call{Op: ledger.OpPublish, Step: "ship", Run: "1", Parcel: "p-1", Fingerprint: "d"},
-		ledger.Call{Op: ledger.OpPublishEnd, Run: "1", Mode: ledger.Completed},
-		ledger.Call{Op: ledger.OpStep, Step: "pack", Run: "2", Mode: "service"},
-		ledger.Call{Op: ledger.OpPublish, Step: "ship", Run: "3", Parcel: "p-2"})
+		&call.BeginReport{Payload: []byte("spoon"), Stamp: "17", Redelivers: true},
+		&call.Publish{Name: "ship", Run: "1", Parcel: "p-1", Digest: "d"},
+		&call.PublishEnd{Run: "1", Outcome: call.Completed},
+		&call.Step{Name: "pack", Run: "2", Kind: "service"},
+		&call.Publish{Name: "ship", Run: "3", Parcel: "p-2"})
 
 	got, _ := b.Get("o-1")
 	want := Message{
@@ -105,8 +111,8 @@ func TestParcelKeepsAnEntryOfTheUser(t *testing.T) {
 	a, _ := pair(t)
 	must(t, a.named.Put(t.Context(), "customer-7", []byte("credit=100")))
 	a.report(t, "o-1", beginAgain,
-		ledger.Call{Op: ledger.OpPublish, Step: "mail", Parcel: "customer-7"},
-		ledger.Call{Op: ledger.OpPublishEnd, Mode: ledger.Completed})
+		&call.Publish{Name: "mail", Parcel: "customer-7"},
+		&call.PublishEnd{Outcome: call.Completed})
 
 	if e, _ := a.named.Get("customer-7"); string(e.Value) != "credit=100" || !a.Seen("customer-7") {
 		t.Errorf("the entry is %q, and the parcel is seen: %v", e.Value, a.Seen("customer-7"))
@@ -121,7 +127,7 @@ func TestReportedMessageReplacesAnEntryOfTheUserButNoRun(t *testing.T) {
 	must(t, a.named.PutInFlight(t.Context(), "job", []byte("text")))
 
 	a.report(t, "job", beginAgain, endCompleted)
-	begin := ledger.Call{Op: ledger.OpBegin, Mode: ledger.Again, Workflow: "orders", Message: codec.RunPrefix + "r"}
+	begin := &call.BeginReport{Workflow: "orders", Message: codec.RunPrefix + "r"}
 	if _, err := a.ledger.NewSession().Call(begin); err == nil || !a.Seen("job") {
 		t.Errorf("the id of a run gets %v, and the user's entry is done: %v", err, a.Seen("job"))
 	}
@@ -134,7 +140,7 @@ func TestFullCacheRefusesTheStartOfAReportedMessage(t *testing.T) {
 	defer session.Close()
 
 	for i, want := range []error{nil, nil, cache.ErrFull} {
-		c := beginAgain
+		c := new(*beginAgain)
 		c.Delivery, c.Workflow, c.Message = uint64(i), "orders", fmt.Sprint("o-", i)
 		if _, err := session.Call(c); !errors.Is(err, want) {
 			t.Errorf("message %d gets %v, want %v", i, err, want)
@@ -148,7 +154,7 @@ func TestFullCacheRefusesTheStartOfAReportedMessage(t *testing.T) {
 func TestPayloadThatDoesNotFitIsLeftOut(t *testing.T) {
 	a, _ := pair(t)
 	for size, want := range map[int]int{cache.MaxValue - 1000: cache.MaxValue - 1000, cache.MaxValue - 10: 0} {
-		begin := beginAgain
+		begin := new(*beginAgain)
 		begin.Payload = make([]byte, size)
 		a.report(t, fmt.Sprint(size), begin)
 		if m, ok := a.Get(fmt.Sprint(size)); !ok || len(m.Payload) != want {
@@ -166,9 +172,9 @@ func TestCacheWithoutReplicationRefusesOnlyProducers(t *testing.T) {
 
 	session := a.ledger.NewSession()
 	defer session.Close()
-	_, err := session.Call(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Again, Workflow: "orders", Message: "o-2"})
+	_, err := session.Call(&call.BeginReport{Workflow: "orders", Message: "o-2"})
 	must(t, err)
-	if _, err := session.Call(ledger.Call{Op: ledger.OpPublish, Step: "ship"}); !errors.Is(err, cache.ErrNoReplica) {
+	if _, err := session.Call(&call.Publish{Name: "ship"}); !errors.Is(err, cache.ErrNoReplica) {
 		t.Errorf("the producer gets %v, want ErrNoReplica", err)
 	}
 }
@@ -199,7 +205,7 @@ func TestOnlyMessagesUnderOnceAreArchived(t *testing.T) {
 	} {
 		_, isStored := a.Get(id)
 		session := a.ledger.NewSession()
-		got, err := session.Call(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Once, Workflow: "orders", Message: id})
+		got, err := session.Call(&call.BeginReport{Once: true, Workflow: "orders", Message: id})
 		session.Close()
 		if isStored || err != nil || got.State != want {
 			t.Errorf("%s is stored: %v, and gets %q, %v, want %q", id, isStored, got.State, err, want)

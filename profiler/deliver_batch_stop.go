@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 )
 
 // A handler may run its inner deliveries in an errgroup. If a planned stop refuses one of them, the group cancels the
@@ -59,7 +59,7 @@ func (a *attempt) handlerCanCancel(ctx context.Context) bool {
 // take only half of the remaining time, and leave the other half to such an effect. That time ends with the stop, or at
 // the deadline of ctx, because the effect probably has the same timeout.
 func (a *attempt) endOfInnerWait(ctx context.Context) time.Time {
-	answer, _ := a.call(ledger.Call{Op: ledger.OpLease}) // after an error no planned stop is known
+	answer, _ := a.caller.Call(&call.Lease{}) // after an error no planned stop is known
 	left := time.Duration(answer.StopMs) * time.Millisecond
 	if deadline, ok := ctx.Deadline(); ok {
 		left = min(left, time.Until(deadline))

@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"math"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 )
 
 // If a caller repeats an HTTP request with the same idempotency key but other content, the repetition is refused with
@@ -28,5 +28,5 @@ func (a *attempt) reportChangedRequest() {
 
 	// The instance shows refusals as advice in its status. An operator can clear that advice, and the next refusal has
 	// to bring it back. So this report, unlike the warning above, is not rate-limited.
-	a.reportMistake(ledger.ChangedRequest, "", "")
+	a.reportMistake(call.ChangedRequest, "", "")
 }

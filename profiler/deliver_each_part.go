@@ -40,7 +40,7 @@ func (a *attempt) partAround(ctx context.Context) *partTry {
 
 // tryPart implements partOwner.
 func (a *attempt) tryPart(ctx context.Context, it *item, fn func(ctx context.Context, key string) error) error {
-	e := &effect{effectName: effectName{it.name, it.id()}, attempt: a, part: &partTry{item: it}}
+	e := &effect{effectName: effectName{name: it.name, id: it.id()}, attempt: a, part: &partTry{item: it}}
 
 	a.mu.Lock()
 	rejection := a.effects.outcome(e.effectName).Error
@@ -138,7 +138,7 @@ func (a *attempt) roomOf(it *item) (entries, bytes int) {
 	defer a.mu.Unlock()
 
 	entries, bytes = a.effects.sizeUnder(it.innerPrefix())
-	rejection := a.effects.outcome(effectName{it.name, it.id()}).Error
+	rejection := a.effects.outcome(effectName{name: it.name, id: it.id()}).Error
 	return entries + 1, bytes + len(rejection)
 }
 

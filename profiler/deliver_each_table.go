@@ -1,9 +1,5 @@
 package profiler
 
-import (
-	"github.com/interlok-ha/interlok-ha/internal/message/codec"
-)
-
 // eachTable has the calls of Each in one attempt. The attempt's mutex guards it.
 type eachTable struct {
 	// names has the name of each call.
@@ -14,20 +10,6 @@ type eachTable struct {
 
 // has reports whether a call of Each has this name.
 func (t *eachTable) has(name string) bool { return t.names[name] }
-
-// nameOf returns the name of the call whose checkpoint is n, or "" if n is no checkpoint.
-func (t *eachTable) nameOf(n effectName) string {
-	if !codec.IsCheckpointEntry(n.name, n.id) {
-		return ""
-	}
-
-	for name := range t.names {
-		if codec.CheckpointKey(name) == n.id {
-			return name
-		}
-	}
-	return ""
-}
 
 // add registers a call of Each, and reports whether it is the first with this name.
 func (t *eachTable) add(name string) (isFirst bool) {

@@ -10,7 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
@@ -154,7 +156,7 @@ func (a *attempt) unlessEffectFailed(err error) error {
 	a.mu.Unlock()
 
 	a.exchange.HasFailedEffect = hasFailed
-	if !hasFailed || modeOf(err) == ledger.Failed {
+	if !hasFailed || outcomeOf(err) == call.Failed {
 		return err
 	}
 
@@ -187,15 +189,15 @@ func (a *attempt) reportFailedEffects() {
 
 	// The instance gets each request, because an operator may just have cleared the advice.
 	for _, name := range latestNames(failed) {
-		a.reportMistake(ledger.FailedEffect, name, "")
+		a.reportMistake(call.FailedEffect, name, "")
 	}
 }
 
 // latestNames returns the names of the most recently failed effects, without duplicates, and at most
-// ledger.MaxMistakeNames of them. The most recent name comes last, because the caller reports the names in this order.
+// notices.MaxMistakeNames of them. The most recent name comes last, because the caller reports the names in this order.
 func latestNames(failed []failedEffect) (names []string) {
 	for _, f := range slices.Backward(failed) {
-		if len(names) < ledger.MaxMistakeNames && !slices.Contains(names, f.name) {
+		if len(names) < notices.MaxMistakeNames && !slices.Contains(names, f.name) {
 			names = append(names, f.name)
 		}
 	}

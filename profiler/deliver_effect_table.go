@@ -5,12 +5,16 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // effectName identifies an effect within its message.
-type effectName struct{ name, id string }
+type effectName struct {
+	name, id string
+	// isEach says that the name is that of a call of Each, and not of one of its parts.
+	isEach bool
+}
 
 // effectTable has the calls of Effect in one attempt, and the outcomes of the effects that must not run again. Undos
 // and calls of Each count as effects here. The attempt's mutex guards it.
@@ -19,6 +23,9 @@ type effectTable struct {
 	results map[effectName]ledger.Result
 	// resultBytes is the size of all results of the message, including those that the table does not keep.
 	resultBytes int
+
+	// checkpoints has what earlier deliveries have left of each call of Each. That is the outcome of such a call.
+	checkpoints map[effectName]*record.Checkpoint
 
 	// called has an entry for each effect that the handler has called. It is true while the effect is being called, and
 	// after it has succeeded.
@@ -71,7 +78,18 @@ func (t *effectTable) outcome(n effectName) ledger.Result { return t.results[n] 
 // hasOutcome reports whether the table has the outcome of an effect.
 func (t *effectTable) hasOutcome(n effectName) bool {
 	_, ok := t.results[n]
-	return ok
+	return ok || t.checkpoints[n] != nil
+}
+
+// checkpoint returns what earlier deliveries have left of a call of Each, or nil.
+func (t *effectTable) checkpoint(n effectName) *record.Checkpoint { return t.checkpoints[n] }
+
+// rememberCheckpoint keeps what earlier deliveries have left of a call of Each.
+func (t *effectTable) rememberCheckpoint(p *record.Checkpoint) {
+	if t.checkpoints == nil {
+		t.checkpoints = map[effectName]*record.Checkpoint{}
+	}
+	t.checkpoints[effectName{name: p.Name, isEach: true}] = p
 }
 
 // remember keeps the outcome of an effect that must not run again.
@@ -79,10 +97,8 @@ func (t *effectTable) remember(r ledger.Result) {
 	if t.results == nil {
 		t.results = map[effectName]ledger.Result{}
 	}
-	t.results[effectName{r.Name, r.ID}] = r
-	if !codec.IsCheckpointEntry(r.Name, r.ID) {
-		t.resultBytes += len(r.Value) + len(r.Error)
-	}
+	t.results[effectName{name: r.Name, id: r.ID}] = r
+	t.resultBytes += len(r.Value) + len(r.Error)
 }
 
 // add counts a new outcome towards the size of the message's results, and remembers it if it may be read again. It
@@ -107,11 +123,20 @@ func (t *effectTable) room() int { return ledger.MaxResults - t.resultBytes }
 // exempt takes a remembered result out of the size of the message's results.
 func (t *effectTable) exempt(n effectName) { t.resultBytes -= len(t.results[n].Value) }
 
-// unread returns the name of an effect with a stored result that the handler has not read, or "". Nested effects do not
-// count, because they are skipped together with the effect around them.
+// unread returns the name of an effect with a stored result that the handler has not read, or else that of such a call
+// of Each, or "". Nested effects do not count, because they are skipped together with the effect around them.
 func (t *effectTable) unread() (name string) {
 	for n, r := range t.results {
 		if r.Value != nil && !r.Nested && !t.called[n] {
+			name = max(name, n.name)
+		}
+	}
+	if name != "" {
+		return name
+	}
+
+	for n := range t.checkpoints {
+		if !t.called[n] {
 			name = max(name, n.name)
 		}
 	}

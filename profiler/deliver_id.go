@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"unicode/utf8"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
@@ -23,7 +24,7 @@ func (s *Step) checkID(id string) error {
 	}
 
 	// Such a message has no record in which an operator could find it.
-	s.profiler.postReport(ledger.Call{Op: ledger.OpInvalid, Workflow: s.name, Error: cause})
+	s.profiler.notify(&call.InvalidID{Workflow: s.name, Error: cause})
 	return fmt.Errorf("profiler: the id %.64q has %d bytes, and must be UTF-8 of 1 to %d bytes",
 		id, len(id), ledger.MaxID)
 }

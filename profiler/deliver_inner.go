@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
@@ -61,6 +62,6 @@ func (a *attempt) enter(ctx context.Context, s *Step) (context.Context, Span, er
 
 	e.delivered = a
 	e.run = around.message.nextRun()
-	a.post(ledger.Call{Op: ledger.OpStep, Mode: s.storedKind(), Step: s.storedName(ledger.MaxName), Run: e.run})
+	a.caller.Post(&call.Step{Delivery: a.number, Kind: s.storedKind(), Name: s.storedName(ledger.MaxName), Run: e.run})
 	return ctx, sp, nil
 }

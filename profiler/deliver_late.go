@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
@@ -84,7 +85,7 @@ func (a *attempt) reportLate(late *lateEffect) {
 	slog.Warn("profiler: an effect never runs, because it was called after its handler or part had succeeded; "+
 		"wait for its goroutine, or start a durable workflow before you answer",
 		"workflow", s.name, "id", a.id, "effect", *name, "omitted", omitted)
-	a.reportMistake(ledger.LateEffect, *name, "")
+	a.reportMistake(call.LateEffect, *name, "")
 }
 
 // strayReports limits the rate of reportStray. It belongs to the process, because a stray effect has no profiler.
@@ -137,13 +138,12 @@ func (l *lateReports) admit(name string, maxNames int) (omitted int, isDue bool)
 }
 
 // reportMistake informs the instance of a mistake of the handler. path is empty unless the mistake concerns a file.
-func (a *attempt) reportMistake(kind ledger.Mode, effect, path string) {
-	a.workflow.profiler.postReport(ledger.Call{
-		Op:       ledger.OpMistake,
-		Mode:     kind,
+func (a *attempt) reportMistake(kind call.MistakeKind, effect, path string) {
+	a.workflow.profiler.notify(&call.Mistake{
+		Kind:     kind,
 		Workflow: a.workflow.name,
 		Message:  a.id,
 		Effect:   effect,
-		Error:    record.Cut(path, ledger.MaxError),
+		Path:     record.Cut(path, ledger.MaxError),
 	})
 }

@@ -8,8 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -17,10 +18,16 @@ import (
 type lateRig struct {
 	*testing.T
 	cluster *memory.Cluster
-	ledger  *ledger.Ledger
+	notices notices.Board
 	hooks   *profiler.Step
 	logged  strings.Builder
 }
+
+// noticeKeeper is a plugin that has nothing but a board of notices.
+type noticeKeeper struct{ board *notices.Board }
+
+func (k noticeKeeper) Notices() *notices.Board { return k.board }
+func (noticeKeeper) Observe([]profiler.Event)  {}
 
 func withLateRig(t *testing.T, test func(r *lateRig)) {
 	synctest.Test(t, func(t *testing.T) {
@@ -28,8 +35,7 @@ func withLateRig(t *testing.T, test func(r *lateRig)) {
 		defer log.SetOutput(log.Writer())
 		log.SetOutput(&r.logged)
 
-		p, l := masterOf(r.cluster, false)
-		r.ledger = l
+		p, _ := masterOf(r.cluster, false, noticeKeeper{&r.notices})
 		r.hooks = p.Workflow("hooks")
 		test(r)
 	})
@@ -50,21 +56,21 @@ func (r *lateRig) deploy(ctx context.Context) {
 	wantText(r.T, effect(ctx, "deploy", "", succeed), "has returned")
 }
 
-// wantReports checks the number of warnings, and that the ledger has the effect "deploy" of this message, or none.
+// wantReports checks the number of warnings, and that the board has the effect "deploy" of this message, or none.
 func (r *lateRig) wantReports(warnings int, id string) {
 	r.Helper()
 	if got := strings.Count(r.logged.String(), "an effect never runs"); got != warnings {
 		r.Errorf("the log has %d warnings, want %d:\n%s", got, warnings, &r.logged)
 	}
 
-	got := r.ledger.Mistakes()
+	got := r.notices.Mistakes()
 	if id == "" {
 		if len(got) > 0 {
 			r.Errorf("mistakes = %+v, want none", got)
 		}
 		return
 	}
-	if len(got) != 1 || got[0].Kind != ledger.LateEffect || got[0].ID != id || got[0].Effect != "deploy" {
+	if len(got) != 1 || got[0].Kind != call.LateEffect || got[0].ID != id || got[0].Effect != "deploy" {
 		r.Errorf("mistakes = %+v, want the late effect deploy of %s", got, id)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/storedjson"
@@ -84,7 +85,7 @@ func (a *attempt) unreadMisfit() *misfit {
 }
 
 // reportMisfit logs a result that the handler could not read, and adds it to the error with which the delivery ends.
-func (a *attempt) reportMisfit(end *ledger.Call) {
+func (a *attempt) reportMisfit(end *call.End) {
 	m := a.unreadMisfit()
 	if m == nil {
 		return
@@ -97,8 +98,8 @@ func (a *attempt) reportMisfit(end *ledger.Call) {
 	// not apply to an HTTP request, whose repetition gets the stored response. Any other error gets the description of
 	// the misfit, which quotes no part of the result.
 	isRequest := a.origin == record.FromRequest
-	isReplayed := end.Mode == ledger.Permanent && !isRequest
-	if end.Mode != ledger.Completed && !isReplayed {
+	isReplayed := end.Outcome == call.Permanent && !isRequest
+	if end.Outcome != call.Completed && !isReplayed {
 		if strings.Contains(end.Error, m.err.Error()) {
 			end.Error = strings.ReplaceAll(end.Error, m.err.Error(), m.text)
 		} else {

@@ -4,7 +4,7 @@ import (
 	"log/slog"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 )
 
 // Each try of folder.Produce has to write its whole file, but skips the completed effects inside it. So what such an
@@ -34,6 +34,6 @@ func (e *effect) reportNestedWrites(before []delivery.DraftSize) {
 		slog.Warn("profiler: a file has grown during a nested effect; unless another goroutine wrote that content, a "+
 			"second try would lack it, so write it directly in the function of the file's own folder.Produce",
 			"workflow", a.workflow.name, "id", a.id, "effect", e.name, "path", path)
-		a.reportMistake(ledger.NestedWrite, e.name, path)
+		a.reportMistake(call.NestedWrite, e.name, path)
 	}
 }

@@ -2,12 +2,12 @@ package profiler
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
@@ -18,19 +18,12 @@ import (
 // runHistory is what each run of a handler passes on to the next one. The mutex of the run's attempt guards it.
 type runHistory struct {
 	// postponed has the calls at which a run was interrupted, and which no later run has made.
-	postponed []postponedCall
+	postponed []effectName
 	// leastEffect is the name that sorts first among the effects called. It distinguishes the handlers of a workflow,
 	// even if the order of their effects varies.
 	leastEffect string
 	// previous is how the run before has ended. It is nil if that run was interrupted.
 	previous *runEnd
-}
-
-// postponedCall is a call of Effect, Undo or Each that an interruption has refused.
-type postponedCall struct {
-	effectName
-	// givenName is the name that the handler has passed. For Each, effectName is that of the checkpoint.
-	givenName string
 }
 
 // runEnd describes a run that has reached the end of the handler.
@@ -51,14 +44,13 @@ func (a *attempt) rehearseCall(n effectName) {
 	}
 
 	h := &a.rehearsal.history
-	call := postponedCall{n, cmp.Or(a.eaches.nameOf(n), n.name)}
-	if h.leastEffect == "" || call.givenName < h.leastEffect {
-		h.leastEffect = call.givenName
+	if h.leastEffect == "" || n.name < h.leastEffect {
+		h.leastEffect = n.name
 	}
 
-	h.postponed = slices.DeleteFunc(h.postponed, func(other postponedCall) bool { return other == call })
+	h.postponed = slices.DeleteFunc(h.postponed, func(other effectName) bool { return other == n })
 	if a.interruptIfDue(0) && !a.effects.hasOutcome(n) {
-		h.postponed = append(h.postponed, call)
+		h.postponed = append(h.postponed, n)
 	}
 }
 
@@ -84,7 +76,7 @@ func (a *attempt) endOfRun(result error) *runEnd {
 
 	if a.exchange != nil {
 		end.reply = a.exchange.Reply
-		if whole := a.exchange.Rehearsal.WholeReply; whole != nil && modeOf(result) != ledger.Failed {
+		if whole := a.exchange.Rehearsal.WholeReply; whole != nil && outcomeOf(result) != call.Failed {
 			end.reply = whole(end.reply)
 		}
 		end.reply.Body = bytes.Clone(end.reply.Body) // The adapter may reuse its buffer in the next run.
@@ -128,23 +120,23 @@ func (a *attempt) compareRuns(result error) {
 	}
 }
 
-func (a *attempt) warnOfDroppedCalls(calls []postponedCall) {
+func (a *attempt) warnOfDroppedCalls(calls []effectName) {
 	unread := a.unreadEffect()
-	for _, call := range calls {
-		if call.name == unread { // The effect has run with another id, which has its own warning.
+	for _, dropped := range calls {
+		if dropped.name == unread { // The effect has run with another id, which has its own warning.
 			continue
 		}
 
-		a.warnOnceInRehearsal("dropped", call.givenName, fmt.Sprintf("the handler was interrupted at the effect %q, "+
+		a.warnOnceInRehearsal("dropped", dropped.name, fmt.Sprintf("the handler was interrupted at the effect %q, "+
 			"and has never called it again, so a takeover would lose that work; decide on the call and its id only "+
 			"from the message and the results of effects, and not from a variable that an effect sets. A handler "+
-			"that asks its receiver before it writes may rightly skip the call", call.givenName))
+			"that asks its receiver before it writes may rightly skip the call", dropped.name))
 	}
 }
 
 // differenceOfEnds returns the first difference between the ends of two runs, the first of which has a final outcome.
 func differenceOfEnds(before, after *runEnd) (_ difference, differs bool) {
-	if modeOf(before.err) != modeOf(after.err) {
+	if outcomeOf(before.err) != outcomeOf(after.err) {
 		return difference{"the outcome", describeOutcome(before.err), describeOutcome(after.err)}, true
 	}
 	if d, differs := differenceOfReplies(before.reply, after.reply); differs {
@@ -169,10 +161,10 @@ func (e *runEnd) handlerText() []byte {
 }
 
 func describeOutcome(err error) string {
-	switch modeOf(err) {
-	case ledger.Completed:
+	switch outcomeOf(err) {
+	case call.Completed:
 		return "a success"
-	case ledger.Permanent:
+	case call.Permanent:
 		return fmt.Sprintf("the permanent error %.200q", textOf(err))
 	}
 	return fmt.Sprintf("the error %.200q", textOf(err))

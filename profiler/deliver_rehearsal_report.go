@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
@@ -20,12 +21,13 @@ func (s *Step) isNewCause(cause string) bool {
 func (s *Step) warnOfNoRehearsal(why string) {
 	if s.isNewCause(why) {
 		slog.Warn("profiler: a workflow is not rehearsed: "+why, "workflow", s.name)
-		s.profiler.postReport(s.rehearsalReport(ledger.Warning, why))
+		s.reportWarning(why)
 	}
 }
 
-func (s *Step) rehearsalReport(mode ledger.Mode, text string) ledger.Call {
-	return ledger.Call{Op: ledger.OpRehearsal, Mode: mode, Workflow: s.name, Error: record.Cut(text, ledger.MaxError)}
+// reportWarning repeats a warning of the log for the summary.
+func (s *Step) reportWarning(text string) {
+	s.profiler.notify(&call.RehearsalWarning{Workflow: s.name, Text: record.Cut(text, ledger.MaxError)})
 }
 
 // warnOnceInRehearsal warns once for each workflow and cause. The effect is a part of the cause, so that an innocent
@@ -38,12 +40,12 @@ func (a *attempt) warnOnceInRehearsal(kind, effect, text string) {
 
 func (a *attempt) warnInRehearsal(text string) {
 	a.logRehearsal(slog.LevelWarn, text)
-	a.post(a.workflow.rehearsalReport(ledger.Warning, text))
+	a.workflow.reportWarning(text)
 }
 
 // reportOmission keeps the summary from counting the message as wholly rehearsed.
 func (a *attempt) reportOmission(text string) {
-	a.post(a.workflow.rehearsalReport(ledger.Omitted, text))
+	a.workflow.profiler.notify(&call.RehearsalOmission{Delivery: a.number, Text: record.Cut(text, ledger.MaxError)})
 }
 
 // warnOfOmission warns that the rehearsal of this message goes no further.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
@@ -43,7 +44,7 @@ func (s *stopSignal) watch(instance ledger.Caller) <-chan struct{} {
 // await polls the instance, and then closes the channel that watch has returned.
 func (s *stopSignal) await(instance ledger.Caller) {
 	for err := ledger.ErrBeforeSignal; ledger.IsBeforeSignal(err); {
-		_, err = instance.Call(ledger.Call{Op: ledger.OpSignal})
+		_, err = instance.Call(&call.Signal{})
 	}
 
 	s.mu.Lock()

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
@@ -471,7 +472,7 @@ func TestWorkersThatResumeShareThePauses(t *testing.T) {
 		_ = p.Workflow("orders").Deliver(t.Context(), "o-17", func(ctx context.Context) error {
 			return errors.Join(effect(ctx, "charge", "", succeed), errClosed)
 		})
-		begin := ledger.Call{Op: ledger.OpBegin, Mode: ledger.Resume, Workflow: "orders", Message: "o-17"}
+		begin := &call.Begin{Resume: true, Workflow: "orders", Message: "o-17"}
 		for _, want := range []ledger.AnswerState{ledger.Gone, ""} {
 			a, err := l.NewSession().Call(begin)
 			if err != nil || a.State != want {
@@ -490,7 +491,7 @@ func TestSuspectWithTheFewestCrashesIsResumedFirst(t *testing.T) {
 		for i, id := range ids {
 			for range 2 + i {
 				dying := l.NewSession()
-				_, _ = dying.Call(ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: id})
+				_, _ = dying.Call(&call.Begin{Workflow: "orders", Message: id})
 				dying.Close()
 			}
 		}

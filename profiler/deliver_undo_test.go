@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
@@ -190,10 +191,10 @@ func TestProgramWithoutUndoCannotEndWhatOwesOne(t *testing.T) {
 	c := new(memory.Cluster)
 	new(saga).deliver(t, c, "charge -refund?") // The charge succeeds and its undo fails, so the refund is owed.
 	_, l := masterOf(c, true)
-	for _, mode := range []ledger.Mode{ledger.Completed, ledger.Permanent} {
+	for _, mode := range []call.Outcome{call.Completed, call.Permanent} {
 		s := l.NewSession()
-		s.Post(ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: "o-17"})
-		_, err := s.Call(ledger.Call{Op: ledger.OpEnd, Mode: mode})
+		s.Post(&call.Begin{Workflow: "orders", Message: "o-17"})
+		_, err := s.Call(&call.End{Outcome: mode})
 		if state := c.Records()[0].Stage(); !errors.Is(err, delivery.ErrUndoOwed) || state != record.StageActive {
 			t.Errorf("the end %s returns %v, and leaves the state %d", mode, err, state)
 		}

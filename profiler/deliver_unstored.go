@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 )
 
 // An effect whose result cannot be stored has run, so its failure must not lead to an undo. But the handler cannot go
@@ -66,7 +66,7 @@ func (e *effect) unlessRefusedInside(err error) error {
 
 // endIfGivenUp replaces the outcome of an attempt that is given up. It gives the outer attempt up at once, so that this
 // does not depend on the answer to the end.
-func (a *attempt) endIfGivenUp(end *ledger.Call) (isGivenUp bool) {
+func (a *attempt) endIfGivenUp(end *call.End) (isGivenUp bool) {
 	err := a.refuseIfGivenUp(context.Background())
 	if err == nil {
 		return false
@@ -75,6 +75,6 @@ func (a *attempt) endIfGivenUp(end *ledger.Call) (isGivenUp bool) {
 	if a.outer != nil {
 		a.outer.giveUpWithInner(err)
 	}
-	*end = ledger.Call{Op: ledger.OpEnd, Mode: ledger.Permanent, Error: failureText(err), Took: end.Took}
+	*end = call.End{Delivery: a.number, Outcome: call.Permanent, Error: failureText(err), Took: end.Took}
 	return true
 }

@@ -119,8 +119,8 @@ func (r *recording) endFenced(run string, isInterrupted bool) {
 // keepLease has an instance in another process renew r.until up to the call of stop. The renewals for the message do
 // not suffice, because a fenced step may outlive its workflow.
 func (r *recording) keepLease() (stop func()) {
-	remote, ok := r.caller.(*ledger.Remote)
-	if !ok {
+	remote := r.caller.Remote
+	if remote == nil {
 		return func() {}
 	}
 

@@ -3,7 +3,7 @@ package profiler
 import (
 	"context"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 )
 
 // A workflow inside another one of the same message counts as a service. If both are woven, the message stays in flight
@@ -54,7 +54,7 @@ func (r *run) postponeEnd(phase Phase, text string) error {
 	if phase != Completed || !m.record.hasProducer.Load() {
 		return nil
 	}
-	if _, err := m.record.caller.Call(ledger.Call{Op: ledger.OpCommit}); err != nil {
+	if _, err := m.record.caller.Call(&call.Commit{}); err != nil {
 		return unrecorded(m.id, err)
 	}
 	return nil

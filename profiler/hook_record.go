@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
@@ -47,7 +48,7 @@ type recording struct {
 	// fenced has the functions that cancel the running fenced steps, by their entry.run.
 	fenced map[string]context.CancelCauseFunc
 	// delayedEnd is the end of a failed workflow that waits for those steps, or nil.
-	delayedEnd *ledger.Call
+	delayedEnd *call.End
 }
 
 // beginRecord asks the ledger to begin a message whose first step is s. After an error the step must not run.
@@ -89,23 +90,23 @@ func (s *Step) beginRecord(ctx context.Context, id string, payload []byte) (*rec
 func (r *recording) begin(ctx context.Context, s *Step, payload []byte) (_ ledger.Answer, err error) {
 	if !s.profiler.canRecord(r.id) {
 		return ledger.Answer{}, fmt.Errorf("the id %.64q must be UTF-8 of at most %d bytes; encode or hash it",
-			r.id, ledger.MaxReported)
+			r.id, call.MaxReported)
 	}
 	if r.caller, err = s.profiler.dial(ctx); err != nil {
 		return ledger.Answer{}, err
 	}
 
-	c := ledger.Call{Op: ledger.OpBegin, Mode: ledger.Again, Message: r.id, Interrupt: r.interrupt}
-	c.Workflow = s.storedName(ledger.MaxReported)
-	c.Instance = record.Cut(s.instance, ledger.MaxReported)
+	c := call.BeginReport{Delivery: r.number, Message: r.id, Interrupt: r.interrupt}
+	c.Workflow = s.storedName(call.MaxReported)
+	c.Instance = record.Cut(s.instance, call.MaxReported)
 	if len(payload) <= maxStoredPayload {
 		c.Payload = payload
 	}
 	if s.refusesDuplicates() {
-		c.Mode = ledger.Once
+		c.Once = true
 		c.Remember = s.remember
 	}
-	return r.call(c)
+	return r.caller.Call(&c)
 }
 
 // beginError returns the error for a message whose start has failed. With Once, the message may be done or in progress
@@ -121,42 +122,35 @@ func (s *Step) beginError(id string, cause error) error {
 // canRecord reports whether the ledger can store id as that of a message or a parcel. One in this process accepts any
 // bytes.
 func (p *Profiler) canRecord(id string) bool {
-	return isReportable(id) || (p.deliveries.session != nil && len(id) <= ledger.MaxReported)
+	return isReportable(id) || (p.deliveries.session != nil && len(id) <= call.MaxReported)
 }
 
 // isReportable is like canRecord for the ledger of an instance in another process.
-func isReportable(id string) bool { return len(id) <= ledger.MaxReported && utf8.ValidString(id) }
+func isReportable(id string) bool { return len(id) <= call.MaxReported && utf8.ValidString(id) }
 
 // storedName returns the name of the step as the ledger accepts it.
 func (s *Step) storedName(limit int) string { return cmp.Or(record.Cut(s.name, limit), "unnamed") }
 
-// storedKinds has the mode of ledger.OpStep for each kind.
-var storedKinds = map[Kind]ledger.Mode{
+// storedKinds has the value of call.Step.Kind for each kind.
+var storedKinds = map[Kind]string{
 	Channel: "channel", Workflow: "workflow", Consumer: "consumer", Service: "service", Producer: "producer",
 }
 
 // storedKind returns the kind of the step as the ledger accepts it. An unknown kind counts as a service.
-func (s *Step) storedKind() ledger.Mode { return cmp.Or(storedKinds[s.kind], storedKinds[Service]) }
-
-// call sends a call of this attempt, and waits for the answer.
-func (r *recording) call(c ledger.Call) (ledger.Answer, error) {
-	c.Delivery = r.number
-	return r.caller.Call(c)
-}
+func (s *Step) storedKind() string { return cmp.Or(storedKinds[s.kind], storedKinds[Service]) }
 
 // post sends a call of this attempt whose answer nobody needs.
-func (r *recording) post(c ledger.Call) {
+func (r *recording) post(c call.Call) {
 	if r.err == nil {
-		c.Delivery = r.number
 		r.caller.Post(c)
 	}
 }
 
 // beginStep sends the start of a step that publishes nothing.
 func (r *recording) beginStep(s *Step, run string) {
-	c := ledger.Call{Op: ledger.OpStep, Mode: s.storedKind(), Step: s.storedName(ledger.MaxReported), Run: run}
-	c.Instance = record.Cut(s.instance, ledger.MaxReported)
-	r.post(c)
+	c := call.Step{Delivery: r.number, Kind: s.storedKind(), Name: s.storedName(call.MaxReported), Run: run}
+	c.Instance = record.Cut(s.instance, call.MaxReported)
+	r.post(&c)
 }
 
 // beginProducer waits until the start of a producer is committed. After an error, the ledger expects no end of it.
@@ -166,16 +160,12 @@ func (r *recording) beginProducer(s *Step, run, parcel string) error {
 	}
 	r.hasProducer.Store(true)
 
-	c := ledger.Call{Op: ledger.OpPublish, Step: s.storedName(ledger.MaxReported), Run: run, Parcel: parcel}
-	c.Instance = record.Cut(s.instance, ledger.MaxReported)
-	switch {
-	case s.fenced && !s.alone:
-		c.Mode = ledger.OnSlave
-	case parcel != "" && !s.fenced:
-		c.Mode = ledger.Listed
-	}
+	c := call.Publish{Delivery: r.number, Name: s.storedName(call.MaxReported), Run: run, Parcel: parcel}
+	c.Instance = record.Cut(s.instance, call.MaxReported)
+	c.OnSlave = s.fenced && !s.alone
+	c.Listed = parcel != "" && !s.fenced
 
-	answer, err := r.call(c)
+	answer, err := r.caller.Call(&c)
 	switch {
 	case err != nil:
 		return err
@@ -192,24 +182,24 @@ func (r *recording) beginProducer(s *Step, run, parcel string) error {
 // end sends the end of the workflow. It returns an error if the workflow has published, and its end is not committed.
 //
 // A failed message stays reserved until its fenced steps have ended, because its next attempt would repeat them.
-func (r *recording) end(c ledger.Call) error {
+func (r *recording) end(c call.End) error {
 	r.starting.Wait()
 	if r.err != nil {
 		return nil
 	}
 
 	r.mu.Lock()
-	if c.Mode == ledger.Failed && len(r.fenced) > 0 {
+	if c.Outcome == call.Failed && len(r.fenced) > 0 {
 		r.delayedEnd = new(c)
 		r.mu.Unlock()
 		return nil
 	}
-	if c.Mode == ledger.Failed && r.isInterrupted {
-		c.Mode = ledger.Interrupted
+	if c.Outcome == call.Failed && r.isInterrupted {
+		c.Outcome = call.Interrupted
 	}
 	r.mu.Unlock()
 
-	_, err := r.call(c)
+	_, err := r.caller.Call(&c)
 	switch {
 	case err == nil:
 		return nil
@@ -234,11 +224,11 @@ type entry struct {
 	delivered *attempt
 	record    *recording
 
-	run    string // its ledger.Call.Run; empty for a workflow that is not also a producer
+	run    string // its call.Step.Run; empty for a workflow that is not also a producer
 	parcel string // the parcel whose record ends with this fenced step, or ""
 	// prolongs is nil unless the step is an inner workflow that keeps this message in flight.
 	prolongs *message
-	// isProducer says that the step has begun with ledger.OpPublish, and endsMessage that it has begun its message.
+	// isProducer says that the step has begun with call.Publish, and endsMessage that it has begun its message.
 	isProducer, endsMessage bool
 	// release is nil unless the step is fenced. It is called after the ledger has received the step's outcome.
 	release func(hasFailed bool)
@@ -250,20 +240,18 @@ func (e *entry) end(failure string, took time.Duration) error {
 		return nil
 	}
 
-	c := ledger.Call{Op: ledger.OpStepEnd, Mode: ledger.Completed, Run: e.run, Took: took}
+	end := call.End{Outcome: call.Completed, Took: took}
 	if failure != "" {
-		c.Mode = ledger.Failed
-		c.Error = record.Cut(failure, ledger.MaxError)
-	}
-	if e.isProducer {
-		c.Op = ledger.OpPublishEnd
-		c.Parcel = e.parcel
+		end.Outcome = call.Failed
+		end.Error = record.Cut(failure, ledger.MaxError)
 	}
 
 	if e.delivered != nil {
-		e.delivered.post(c)
-	} else if e.run != "" {
-		e.record.post(c)
+		end.Delivery = e.delivered.number
+		e.delivered.caller.Post(new(e.stepEnd(&end)))
+	} else if e.record != nil {
+		end.Delivery = e.record.number
+		e.postEnd(&end)
 	}
 	if e.release != nil {
 		e.release(failure != "")
@@ -277,5 +265,28 @@ func (e *entry) end(failure string, took time.Duration) error {
 	}
 
 	defer e.record.open.Done()
-	return e.record.end(ledger.Call{Op: ledger.OpEnd, Mode: c.Mode, Error: c.Error, Took: took})
+	return e.record.end(end)
+}
+
+// stepEnd returns the end of a step that is no producer of a reported message, with the outcome in end.
+func (e *entry) stepEnd(end *call.End) call.StepEnd {
+	return call.StepEnd{Delivery: end.Delivery, Run: e.run, Outcome: end.Outcome, Error: end.Error, Took: end.Took}
+}
+
+// postEnd sends the end of a reported message's step, with the outcome in end.
+func (e *entry) postEnd(end *call.End) {
+	switch {
+	case e.run == "": // The step is only the workflow.
+	case e.isProducer:
+		e.record.post(&call.PublishEnd{
+			Delivery: end.Delivery,
+			Run:      e.run,
+			Parcel:   e.parcel,
+			Outcome:  end.Outcome,
+			Error:    end.Error,
+			Took:     end.Took,
+		})
+	default:
+		e.record.post(new(e.stepEnd(end)))
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -141,7 +142,7 @@ func TestRulesOfAProducer(t *testing.T) {
 		r.equal(r.p.Producer("ship", profiler.Fence()).Do(ctx, "p-2", forbidden), errRan)
 
 		for id, want := range map[string]ledger.AnswerState{"p-1": ledger.AnswerCompleted, "p-2": "", "o-1": ""} {
-			answer, _ := r.ledger.NewSession().Call(ledger.Call{Op: ledger.OpSeen, Message: id})
+			answer, _ := r.ledger.NewSession().Call(&call.Seen{ID: id})
 			r.equal(answer.State, want)
 		}
 	})
@@ -171,7 +172,7 @@ func TestRulesOfAProducer(t *testing.T) {
 	})
 
 	showRule(t, "if its message is not recorded, the workflow runs, but the producer does not", func(r *rig) {
-		id := strings.Repeat("x", ledger.MaxReported+1)
+		id := strings.Repeat("x", call.MaxReported+1)
 		r.equal(r.orders.Do(r.Context(), id, forbidden), errRan)
 		r.contains(r.orders.Do(r.Context(), id, r.producing(r.never)), "encode or hash it")
 

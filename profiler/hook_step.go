@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
@@ -111,7 +112,7 @@ func (s *Step) requestPermission(ctx context.Context, e *entry, m *message, id s
 		e.parcel = parcel
 		ctx, e.release = s.fenceWithLease(ctx, began, r, run)
 		if ctx.Err() != nil {
-			r.post(ledger.Call{Op: ledger.OpPublishEnd, Mode: ledger.Withdrawn, Run: run, Parcel: e.parcel})
+			r.post(&call.PublishEnd{Delivery: r.number, Outcome: call.Withdrawn, Run: run, Parcel: e.parcel})
 			return ctx, context.Cause(ctx)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"sync/atomic"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
@@ -65,7 +66,7 @@ func (f *failover) Seen(id string) bool {
 	var answer ledger.Answer
 	remote, err := ledger.Dial(f.instance.socket)
 	if err == nil {
-		answer, err = remote.Call(ledger.Call{Op: ledger.OpSeen, Message: id})
+		answer, err = remote.Call(&call.Seen{ID: id})
 	}
 	if err != nil {
 		f.warn(fmt.Errorf("find out whether %.64q is done: %w", id, err))

@@ -42,7 +42,7 @@ func (m *message) payload() []byte {
 	return m.detail.Payload
 }
 
-// nextRun returns the value of ledger.Call.Run for a further step.
+// nextRun returns the value of call.Step.Run for a further step.
 func (m *message) nextRun() string { return strconv.FormatUint(uint64(m.lastRun.Add(1)), 10) }
 
 // countFailure records that a step has failed with m. The caller holds the lock of the shard.

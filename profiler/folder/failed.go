@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
 	"github.com/interlok-ha/interlok-ha/profiler/internal/consumer"
 )
@@ -158,7 +158,7 @@ func (f *failedFiles) report(ctx context.Context) {
 }
 
 // count sums up the files of this call of Consume, except for those with the given ids.
-func (f *failedFiles) count(except []string) (sum ledger.FailedFiles) {
+func (f *failedFiles) count(except []string) (sum notices.FailedFiles) {
 	slices.Sort(except)
 	for _, file := range f.files {
 		if _, isExcepted := slices.BinarySearch(except, file.id); isExcepted || !file.isOwn {

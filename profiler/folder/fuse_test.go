@@ -14,7 +14,7 @@ func TestQuietAloneIsRefusedOnRclone(t *testing.T) {
 	for _, mountedAfter := range []time.Duration{0, 3 * time.Second} {
 		withRig(t, func(r *rig) {
 			r.promote()()
-			p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{plugin{r.ledger}}})
+			p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{plugin{r.ledger, r.notices}}})
 			r.must(err)
 			ctx, cancel := context.WithTimeout(r.Context(), time.Minute)
 			defer cancel()

@@ -30,10 +30,10 @@ type health struct {
 	mu     sync.Mutex // guards the fields below
 	errors [activities]error
 	// calls are the calls to the file system that have not returned, the oldest first.
-	calls []*call
+	calls []*fileCall
 }
 
-type call struct {
+type fileCall struct {
 	path  string
 	began time.Time
 }
@@ -49,13 +49,13 @@ func (h *health) set(a activity, err error) {
 func (h *health) watch(path string) (end func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	own := &call{path, time.Now()}
+	own := &fileCall{path, time.Now()}
 	h.calls = append(h.calls, own)
 
 	return func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.calls = slices.DeleteFunc(h.calls, func(c *call) bool { return c == own })
+		h.calls = slices.DeleteFunc(h.calls, func(c *fileCall) bool { return c == own })
 	}
 }
 

@@ -37,7 +37,7 @@ func TestFailingMoveIsReportedWithoutInterruption(t *testing.T) {
 
 				r.pass(80 * time.Second)
 				r.wantReport("no space")
-				if lasted := time.Since(r.ledger.Sources()[0].Since); lasted < time.Minute {
+				if lasted := time.Since(r.notices.Sources()[0].Since); lasted < time.Minute {
 					r.Errorf("the error has lasted %v, want at least a minute", lasted)
 				}
 

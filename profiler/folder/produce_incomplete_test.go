@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -31,12 +31,12 @@ func failOnce() func() error {
 // wantNestedWrite checks which effect is reported for writing to out/most. "" stands for none.
 func (r *rig) wantNestedWrite(effect string) {
 	r.Helper()
-	got := r.ledger.Mistakes()
+	got := r.notices.Mistakes()
 	if effect == "" && len(got) == 0 {
 		return
 	}
 
-	isNestedWrite := len(got) == 1 && got[0].Kind == ledger.NestedWrite
+	isNestedWrite := len(got) == 1 && got[0].Kind == call.NestedWrite
 	if !isNestedWrite || got[0].Effect != effect || got[0].Path != r.path("out/most") {
 		r.Errorf("mistakes = %+v, want a write to out/most by the effect %q", got, effect)
 	}
@@ -44,7 +44,7 @@ func (r *rig) wantNestedWrite(effect string) {
 
 // deliverInner runs a handler for an inner message.
 func (r *rig) deliverInner(ctx context.Context, handle func(context.Context) error) error {
-	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{plugin{r.ledger}}})
+	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{plugin{r.ledger, r.notices}}})
 	r.must(err)
 	return p.Workflow("rows").Deliver(ctx, "r-1", handle)
 }

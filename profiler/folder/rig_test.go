@@ -17,6 +17,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -30,7 +31,8 @@ type rig struct {
 	options Options
 	cluster *memory.Cluster
 	// ledger is that of the present master.
-	ledger *ledger.Ledger
+	ledger  *ledger.Ledger
+	notices *notices.Board
 	// start runs a further call of Consume in the program of the present master.
 	start func(o Options, fn handler) (stop func())
 	disk  *hookedDisk
@@ -78,21 +80,26 @@ func (r *rig) upload(name, content string, day int) {
 	r.must(os.Chtimes(r.path("in/"+name), modified, modified))
 }
 
-// plugin gives a profiler its ledger.
-type plugin struct{ ledger *ledger.Ledger }
+// plugin gives a profiler its ledger and its board of notices.
+type plugin struct {
+	ledger  *ledger.Ledger
+	notices *notices.Board
+}
 
 func (plugin) Observe([]profiler.Event) {}
 
-func (p plugin) Ledger() *ledger.Ledger { return p.ledger }
+func (p plugin) Ledger() *ledger.Ledger  { return p.ledger }
+func (p plugin) Notices() *notices.Board { return p.notices }
 
 // promote starts a master and its consumer. The former master's consumer keeps running, as a deposed program may.
 func (r *rig) promote() (stop func()) {
 	if r.ledger != nil {
 		r.ledger.End()
 	}
+	r.notices = new(notices.Board)
 	r.ledger = ledger.New(r.cluster.Promote(true))
 	r.ledger.SetCluster("test", shell.Target{})
-	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{plugin{r.ledger}}})
+	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{plugin{r.ledger, r.notices}}})
 	r.must(err)
 
 	ctx, cancel := context.WithCancel(r.Context())
@@ -211,9 +218,9 @@ func (r *rig) wantAdvice(text string) {
 	}
 }
 
-func (r *rig) sources() []ledger.Source {
+func (r *rig) sources() []notices.Source {
 	r.Helper()
-	sources := r.ledger.Sources()
+	sources := r.notices.Sources()
 	if len(sources) == 0 {
 		r.Fatal("the master has no source, want the folder")
 	}

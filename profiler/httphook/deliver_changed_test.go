@@ -7,28 +7,34 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// ledgerPlugin gives a profiler a ledger that the test can read.
-type ledgerPlugin struct{ ledger *ledger.Ledger }
+// ledgerPlugin gives a profiler a ledger, and a board of notices that the test can read.
+type ledgerPlugin struct {
+	ledger  *ledger.Ledger
+	notices *notices.Board
+}
 
 func (ledgerPlugin) Observe([]profiler.Event) {}
 
-func (p ledgerPlugin) Ledger() *ledger.Ledger { return p.ledger }
+func (p ledgerPlugin) Ledger() *ledger.Ledger  { return p.ledger }
+func (p ledgerPlugin) Notices() *notices.Board { return p.notices }
 
 // watchMistakes gives the shop a new profiler, with an empty ledger. The returned function lists the programming
-// mistakes that were reported to that ledger, each as its kind and the name of the effect concerned.
+// mistakes that were reported to it, each as its kind and the name of the effect concerned.
 func (s *shop) watchMistakes() (list func() []string) {
 	l := ledger.New(new(memory.Cluster).Promote(false))
-	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{ledgerPlugin{l}}})
+	board := new(notices.Board)
+	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{ledgerPlugin{l, board}}})
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	s.p = p
 
 	return func() (all []string) {
-		for _, m := range l.Mistakes() {
+		for _, m := range board.Mistakes() {
 			all = append(all, strings.TrimSpace(string(m.Kind)+" "+m.Effect))
 		}
 		return all

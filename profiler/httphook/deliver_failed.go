@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
@@ -18,7 +18,10 @@ import (
 const unjudgedInterval = time.Minute
 
 var (
-	errDeclaredFailure = errors.New(codec.Word(record.DeclaredFailure, ""))
+	errDeclaredFailure = error(&call.Failure{
+		Reason: record.DeclaredFailure,
+		Text:   "the response describes a failure, according to Options.Failed",
+	})
 
 	errBodyBypassed = errors.New("the handler has written it directly to Gin's writer; " +
 		"put the middleware around the engine")

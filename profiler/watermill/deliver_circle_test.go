@@ -20,6 +20,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -72,11 +73,12 @@ type roundabout struct {
 	delay, timeout time.Duration
 	options        Options
 
-	t      *testing.T
-	queues queues
-	ledger *ledger.Ledger
-	stop   func()
-	logged strings.Builder
+	t       *testing.T
+	queues  queues
+	ledger  *ledger.Ledger
+	notices notices.Board
+	stop    func()
+	logged  strings.Builder
 	// moves counts the Requeuer's moves, and shipped receives a value for each success of the handler.
 	moves   atomic.Int64
 	shipped chan struct{}
@@ -86,8 +88,9 @@ type roundabout struct {
 	sending sync.RWMutex
 }
 
-func (r *roundabout) Ledger() *ledger.Ledger { return r.ledger }
-func (*roundabout) Observe([]profiler.Event) {}
+func (r *roundabout) Ledger() *ledger.Ledger  { return r.ledger }
+func (r *roundabout) Notices() *notices.Board { return &r.notices }
+func (*roundabout) Observe([]profiler.Event)  {}
 
 func (r *roundabout) check(err error) {
 	r.t.Helper()
@@ -203,7 +206,7 @@ func (r *roundabout) wantShippedAfter(kind string, want time.Duration) {
 func (r *roundabout) wantCircling(want int) {
 	r.t.Helper()
 	got := 0
-	for _, c := range r.ledger.Circles() {
+	for _, c := range r.notices.Circles() {
 		got += c.Count
 	}
 	if got != want {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -103,7 +103,7 @@ func orderedQueueWaitsForGivenUpOrder(s *trial) {
 	s.broker.(*stream).config.MaxAckPending = 1
 	id := giveUpOrder(s, jetstream.WorkQueuePolicy)
 	s.place("next")
-	s.awaitReport(ledger.Failed, "retry or cancel them")
+	s.awaitReport(call.Unreadable, "retry or cancel them")
 
 	check(s.t, s.ledger.Retry(id))
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
@@ -39,7 +39,7 @@ func requestsFail(key kmsg.Key, text string, answer func(kmsg.Request) kmsg.Resp
 		})
 		s.place("meanwhile")
 		s.start()
-		s.awaitReport(ledger.Failed, text)
+		s.awaitReport(call.Unreadable, text)
 		isMended.Store(true)
 	}
 }
@@ -106,7 +106,7 @@ func acknowledgementsFail(s *trial) {
 	s.line.losesAcks.Store(true)
 	s.start()
 	s.ship("first")
-	s.awaitReport(ledger.Failed, "acknowledge")
+	s.awaitReport(call.Unreadable, "acknowledge")
 	s.line.losesAcks.Store(false)
 }
 

@@ -7,7 +7,8 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 )
 
 // This file has the trials with the filters and the retention of NATS.
@@ -28,9 +29,9 @@ func (n *stream) addSubject() (other string) {
 	return other
 }
 
-func (s *trial) awaitSource(what string, is func(ledger.Source) bool) {
+func (s *trial) awaitSource(what string, is func(notices.Source) bool) {
 	s.t.Helper()
-	s.await(what, func() bool { return slices.ContainsFunc(s.ledger.Sources(), is) })
+	s.await(what, func() bool { return slices.ContainsFunc(s.notices.Sources(), is) })
 }
 
 func releaseChangesFilter(s *trial) {
@@ -42,12 +43,12 @@ func releaseChangesFilter(s *trial) {
 	s.start()
 	s.ship("goes on")
 	command := "nats consumer edit " + s.name + " shop --filter " + s.name + " --filter " + added
-	s.awaitSource("the advice", func(r ledger.Source) bool { return r.Remedy == command })
+	s.awaitSource("the advice", func(r notices.Source) bool { return r.Remedy == command })
 	if n.info().Config.FilterSubject != s.name {
 		s.t.Error("the consumer was changed")
 	}
 	n.check(n.UpdateConsumer(s.t.Context(), n.config))
-	s.awaitSource("its end", func(r ledger.Source) bool { return r.Mode == ledger.Reading && r.Advice == "" })
+	s.awaitSource("its end", func(r notices.Source) bool { return r.State == call.Reading && r.Advice == "" })
 	s.wantLogged(command, 1)
 }
 
@@ -112,5 +113,5 @@ func messageWaitsForBackOff(s *trial) {
 	s.before("bad", func() error { return errors.New("not now") })
 	n.publish("bad")
 	s.start()
-	s.awaitSource("the cluster has the BackOff", func(r ledger.Source) bool { return r.Redelivery > time.Hour })
+	s.awaitSource("the cluster has the BackOff", func(r notices.Source) bool { return r.Redelivery > time.Hour })
 }

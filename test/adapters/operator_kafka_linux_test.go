@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/franz"
 	"github.com/interlok-ha/interlok-ha/test/lab"
@@ -185,7 +185,7 @@ func fetchesAreRefused(s *trial) {
 	k.expire(1)
 	k.more = []kgo.Opt{kgo.ConsumeResetOffset(kgo.NoResetOffset())}
 	s.start()
-	s.awaitReport(ledger.Failed, "OFFSET_OUT_OF_RANGE")
+	s.awaitReport(call.Unreadable, "OFFSET_OUT_OF_RANGE")
 	s.await("the client repeats the error", func() bool {
 		return strings.Count(s.log(), "a fetch has failed workflow="+s.name) > 2
 	})
@@ -243,7 +243,7 @@ func patternSelectsTopics(s *trial) {
 	k.more = []kgo.Opt{kgo.ConsumeRegex(), kgo.ConsumeTopics(k.name + "-.*"), kgo.MetadataMaxAge(time.Second)}
 	k.publish("of another topic")
 	s.start()
-	s.awaitReport(ledger.Waiting, "pattern")
+	s.awaitReport(call.Waiting, "pattern")
 	s.broker = k.sibling("-eu")
 }
 

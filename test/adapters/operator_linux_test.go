@@ -10,7 +10,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -57,7 +57,7 @@ var operations = []operation{
 	{"the topic is created late", everyKind, func(s *trial) {
 		s.broker.remove()
 		s.start()
-		s.awaitReport(ledger.Absent, "does not exist yet")
+		s.awaitReport(call.Absent, "does not exist yet")
 		s.broker.create()
 		s.place("first")
 	}},
@@ -66,7 +66,7 @@ var operations = []operation{
 		s.startReading()
 		s.ship("old-1", "old-2")
 		s.broker.remove()
-		s.awaitReport(ledger.Failed, "does not exist any more")
+		s.awaitReport(call.Unreadable, "does not exist any more")
 		s.broker.create()
 		s.place("new-1", "new-2", "new-3")
 	}},
@@ -95,7 +95,7 @@ var operations = []operation{
 		s.startReading()
 		s.line.setCut(true)
 		s.place("meanwhile")
-		s.awaitReport(ledger.Failed, "")
+		s.awaitReport(call.Unreadable, "")
 		s.line.setCut(false)
 	}},
 	{"unread orders expire", everyKind, func(s *trial) {

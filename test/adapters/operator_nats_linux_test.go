@@ -10,7 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/natshook"
 )
@@ -165,7 +165,7 @@ func consumerIsPaused(s *trial) {
 	n := s.broker.(*stream)
 	s.startReading()
 	n.check(n.PauseConsumer(s.t.Context(), "shop", time.Now().Add(time.Hour)))
-	s.awaitReport(ledger.Failed, "is paused")
+	s.awaitReport(call.Unreadable, "is paused")
 	n.check(n.ResumeConsumer(s.t.Context(), "shop"))
 }
 

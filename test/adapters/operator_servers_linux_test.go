@@ -15,7 +15,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -96,7 +96,7 @@ func connectionGivesUp(s *trial) {
 	s.start()
 	s.ship("before")
 	n.cluster.setLogin("mistyped", "")
-	s.awaitReport(ledger.Failed, "nats.IgnoreAuthErrorAbort()")
+	s.awaitReport(call.Unreadable, "nats.IgnoreAuthErrorAbort()")
 	s.wantLogged("can give up", 1)
 	s.stop()
 	n.cluster.setLogin(password, "")
@@ -110,10 +110,10 @@ func permissionIsMissing(subject string) func(*trial) {
 		n.config.AckWait = time.Second
 		s.place("first")
 		s.start()
-		s.awaitReport(ledger.Failed, ` to "`+subject)
+		s.awaitReport(call.Unreadable, ` to "`+subject)
 		n.cluster.setLogin(password, "")
 		if subject == nats.InboxPrefix {
-			s.awaitReport(ledger.Failed, "restart")
+			s.awaitReport(call.Unreadable, "restart")
 			s.stop()
 			s.request(n.tryLogin)
 			s.start()
@@ -164,7 +164,7 @@ func patternLosesAccess(s *trial) {
 		client.ForceMetadataRefresh()
 		return len(client.GetConsumeTopics()) == 0
 	})
-	s.awaitReport(ledger.Failed, "find the topic "+s.name+": TOPIC_AUTHORIZATION_FAILED")
+	s.awaitReport(call.Unreadable, "find the topic "+s.name+": TOPIC_AUTHORIZATION_FAILED")
 	k.permit()
 }
 
@@ -182,7 +182,7 @@ func patternLosesTopic(s *trial) {
 	s.start()
 	s.ship("before")
 	k.remove()
-	s.awaitReport(ledger.Waiting, "pattern")
+	s.awaitReport(call.Waiting, "pattern")
 	s.broker = k.sibling("-eu")
 }
 

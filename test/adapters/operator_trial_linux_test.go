@@ -15,8 +15,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
@@ -44,6 +46,7 @@ type trial struct {
 	log        func() string
 	cluster    *memory.Cluster
 	ledger     *ledger.Ledger
+	notices    *notices.Board
 	stop       func()
 	// options are those of the workflow.
 	options []profiler.StepOption
@@ -76,11 +79,13 @@ func newTrial(t *testing.T, kind, name string, log func() string) *trial {
 // forget empties the cluster, so that only the broker's position prevents a repetition.
 func (s *trial) forget() {
 	s.cluster = new(memory.Cluster)
+	s.notices = new(notices.Board)
 	s.ledger = ledger.New(s.cluster.Promote(false))
 }
 
 // Ledger and Observe make the trial the plugin of a master.
 func (s *trial) Ledger() *ledger.Ledger   { return s.ledger }
+func (s *trial) Notices() *notices.Board  { return s.notices }
 func (s *trial) Observe([]profiler.Event) {}
 
 func (s *trial) start() { s.stop = s.run(s.name, s.broker.consume) }
@@ -222,11 +227,11 @@ func (s *trial) wantLogged(text string, want int) {
 	}
 }
 
-func (s *trial) awaitReport(mode ledger.Mode, text string) {
+func (s *trial) awaitReport(mode call.SourceState, text string) {
 	s.t.Helper()
 	s.await("the consumer reports: "+string(mode)+" "+text, func() bool {
-		return slices.ContainsFunc(s.ledger.Sources(), func(r ledger.Source) bool {
-			return r.Mode == mode && strings.Contains(r.Error, text) && strings.Contains(r.Brokers, "127.0.0.1:")
+		return slices.ContainsFunc(s.notices.Sources(), func(r notices.Source) bool {
+			return r.State == mode && strings.Contains(r.Error, text) && strings.Contains(r.Brokers, "127.0.0.1:")
 		})
 	})
 }
@@ -236,12 +241,12 @@ func (s *trial) judge() {
 	for order := range s.placed {
 		s.awaitShipment(order)
 	}
-	s.awaitReport(ledger.Reading, "")
+	s.awaitReport(call.Reading, "")
 	s.stop()
 	if !maps.Equal(s.shipped, s.placed) {
 		s.t.Errorf("the shipments are %v, want %v", s.shipped, s.placed)
 	}
-	if left := s.ledger.Sources(); len(left) > 0 {
+	if left := s.notices.Sources(); len(left) > 0 {
 		s.t.Errorf("reports remain after the stop: %v", left)
 	}
 }

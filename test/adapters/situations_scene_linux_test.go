@@ -10,8 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -56,7 +58,8 @@ type scene struct {
 
 	cluster memory.Cluster
 	// ledger belongs to the present master.
-	ledger *ledger.Ledger
+	ledger  *ledger.Ledger
+	notices *notices.Board
 	// stopAdapter is nil while the adapter does not run.
 	stopAdapter func()
 	// returns counts the calls of the handler that have returned.
@@ -104,12 +107,17 @@ func (s *scene) end() {
 }
 
 // masterPlugin connects a profiler to the ledger of one master.
-type masterPlugin struct{ ledger *ledger.Ledger }
+type masterPlugin struct {
+	ledger  *ledger.Ledger
+	notices *notices.Board
+}
 
-func (m masterPlugin) Ledger() *ledger.Ledger { return m.ledger }
-func (masterPlugin) Observe([]profiler.Event) {}
+func (m masterPlugin) Ledger() *ledger.Ledger  { return m.ledger }
+func (m masterPlugin) Notices() *notices.Board { return m.notices }
+func (masterPlugin) Observe([]profiler.Event)  {}
 
 func (s *scene) promote() {
+	s.notices = new(notices.Board)
 	s.ledger = ledger.New(s.cluster.Promote(false))
 	s.ledger.SetCluster("test", shell.Target{})
 }
@@ -120,7 +128,7 @@ func (s *scene) start() {
 		return
 	}
 
-	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{masterPlugin{s.ledger}}})
+	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{masterPlugin{s.ledger, s.notices}}})
 	check(s.t, err)
 
 	ctx, cancel := context.WithCancel(s.t.Context())
@@ -334,7 +342,7 @@ func (s *scene) isSetAside() bool {
 
 // hasAdvice reports whether the adapter has reported a skipped message to the master, for its status.
 func (s *scene) hasAdvice() bool {
-	return slices.ContainsFunc(s.ledger.Mistakes(), func(m ledger.Mistake) bool { return m.Kind == ledger.ReusedID })
+	return slices.ContainsFunc(s.notices.Mistakes(), func(m notices.Mistake) bool { return m.Kind == call.ReusedID })
 }
 
 // hasWarned reports whether the adapter has logged a warning, other than one about a try that is repeated.

@@ -38,11 +38,13 @@ type area struct{ files, suites []string }
 var areas = map[string]area{
 	"deliveries": {
 		files: []string{
+			"internal/message/call/*.go", "internal/message/notices/*.go",
 			"internal/message/record/*.go", "internal/message/codec/*.go", "internal/message/ledger/*.go",
 			"internal/message/archive/*.go", "profiler/internal/consumer/*.go", "profiler/deliver*.go",
 			"profiler/folder/*.go",
 		},
 		suites: []string{
+			"internal/message/call", "internal/message/notices",
 			"internal/message/record", "internal/message/codec", "internal/message/ledger", "internal/message/archive",
 			"profiler/internal/consumer", "profiler", "profiler/folder", "profiler/httphook", "instance/internal/steps",
 			"instance/internal/messages", "mirror", "ha",

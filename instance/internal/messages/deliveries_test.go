@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
@@ -12,7 +13,7 @@ func TestShowNamesTheCrashesOfAMessageThatKillsItsProcess(t *testing.T) {
 	l := m.cfg.Mirror.Deliveries().(ledger.Keeper).Ledger()
 	for attempt, want := range []bool{false, false, true} {
 		dying := l.NewSession()
-		if _, err := dying.Call(ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: "poison"}); err != nil {
+		if _, err := dying.Call(&call.Begin{Workflow: "orders", Message: "poison"}); err != nil {
 			t.Fatal(err)
 		}
 		dying.Close()

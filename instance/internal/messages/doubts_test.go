@@ -14,7 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/findings"
@@ -186,8 +186,8 @@ func TestCancelStaysInTheStoryOfAnOrderThatIsCompletedNevertheless(t *testing.T)
 func TestSlaveSaysOnlyWhatItsCopyShows(t *testing.T) {
 	m := newMaster(t)
 	program := m.cfg.Ledger.NewSession()
-	program.Post(ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: "o-1"})
-	program.Post(ledger.Call{Op: ledger.OpEffect, Effect: "ship"})
+	program.Post(&call.Begin{Workflow: "orders", Message: "o-1"})
+	program.Post(&call.Effect{Name: "ship"})
 	program.Close()
 
 	slave := m.both()[1]
@@ -237,19 +237,19 @@ func TestRefundedRequestWithAConflictNeedsNoOperator(t *testing.T) {
 func TestHalfDoneOrderIsKeptWhenItsOffsetIsReused(t *testing.T) {
 	m := newMaster(t)
 	program := m.cfg.Ledger.NewSession()
-	begin := ledger.Call{Op: ledger.OpBegin, Mode: ledger.Ordered, Workflow: "orders", Message: "t/0/1", Stamp: "1"}
+	begin := &call.Begin{Source: record.Ordered, Workflow: "orders", Message: "t/0/1", Stamp: "1"}
 	program.Post(begin)
-	program.Post(ledger.Call{Op: ledger.OpEffect, Effect: "charge"})
-	program.Post(ledger.Call{Op: ledger.OpEffectEnd, Effect: "charge", Mode: ledger.Completed})
+	program.Post(&call.Effect{Name: "charge"})
+	program.Post(&call.EffectEnd{Name: "charge", Outcome: call.Completed})
 	program.Close()
 
 	program = m.cfg.Ledger.NewSession()
 	begin.Stamp = "2"
-	answer, err := program.Apply(&begin)
+	answer, err := program.Apply(begin)
 	if err != nil || answer.State != "" || len(answer.Results) > 0 {
 		t.Fatalf("the new order gets %+v, %v, want it to begin without results", answer, err)
 	}
-	program.Post(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Completed})
+	program.Post(&call.End{Outcome: call.Completed})
 
 	const id = "t/0/1 (replaced 1)"
 	key := record.Key("orders", "t/0/1", "1", "charge", "")

@@ -12,6 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -161,9 +162,9 @@ func TestOnlyCopyIsSetAsideBeyondTheLimit(t *testing.T) {
 func TestOnlyACorrectedRetryAcceptsAnotherItemForAnInterruptedPart(t *testing.T) {
 	m := newMaster(t)
 	program := m.cfg.Ledger.NewSession()
-	program.Post(ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: "a.csv"})
-	program.Post(ledger.Call{Op: ledger.OpEach, Effect: "post"})
-	program.Post(ledger.Call{Op: ledger.OpEffect, Effect: "post", EffectID: "1", Digest: 7})
+	program.Post(&call.Begin{Workflow: "orders", Message: "a.csv"})
+	program.Post(&call.Each{Name: "post"})
+	program.Post(&call.Effect{Name: "post", ID: "1", Digest: 7})
 	program.Close()
 
 	for _, corrected := range []bool{false, true} {

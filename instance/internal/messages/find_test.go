@@ -8,6 +8,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
@@ -15,14 +16,14 @@ func TestWorkflowFindsADeliveryWhoseIDAnotherWorkflowUsedFirst(t *testing.T) {
 	m := newMaster(t)
 	m.cfg.Ledger = m.cfg.Mirror.Deliveries().(ledger.Keeper).Ledger()
 	program := m.cfg.Ledger.NewSession()
-	deliver := func(workflow string, outcome ledger.Mode) {
-		_, err := program.Call(ledger.Call{Op: ledger.OpBegin, Delivery: 1, Workflow: workflow, Message: "o-1"})
+	deliver := func(workflow string, outcome call.Outcome) {
+		_, err := program.Call(&call.Begin{Delivery: 1, Workflow: workflow, Message: "o-1"})
 		m.must(err)
-		_, err = program.Call(ledger.Call{Op: ledger.OpEnd, Delivery: 1, Mode: outcome})
+		_, err = program.Call(&call.End{Delivery: 1, Outcome: outcome})
 		m.must(err)
 	}
-	deliver("orders", ledger.Completed)
-	deliver("billing", ledger.Permanent)
+	deliver("orders", call.Completed)
+	deliver("billing", call.Permanent)
 
 	second := admin.MessageRef{ID: "o-1", Workflow: "billing"}
 	expect := func(got admin.Message, err error, state string) {
@@ -53,11 +54,11 @@ func TestNoDescriptionOfADeliveryHasItsResultsOrItsResponse(t *testing.T) {
 	m := newMaster(t)
 	program := m.cfg.Mirror.Deliveries().(ledger.Keeper).Ledger().NewSession()
 	const secret = "4111-1111"
-	for _, c := range []ledger.Call{
-		{Op: ledger.OpBegin, Workflow: "orders", Message: "o-1"},
-		{Op: ledger.OpEffect, Effect: "charge"},
-		{Op: ledger.OpEffectEnd, Effect: "charge", Mode: ledger.Completed, Result: []byte(`"` + secret + `"`)},
-		{Op: ledger.OpEnd, Mode: ledger.Permanent, Reply: delivery.Reply{Body: []byte(secret)}},
+	for _, c := range []call.Call{
+		&call.Begin{Workflow: "orders", Message: "o-1"},
+		&call.Effect{Name: "charge"},
+		&call.EffectEnd{Name: "charge", Outcome: call.Completed, Result: []byte(`"` + secret + `"`)},
+		&call.End{Outcome: call.Permanent, Reply: delivery.Reply{Body: []byte(secret)}},
 	} {
 		_, err := program.Call(c)
 		m.must(err)

@@ -16,8 +16,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/runs"
 	"github.com/interlok-ha/interlok-ha/mirror"
@@ -72,9 +74,10 @@ func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 	})
 	m.API, err = New(Config{
 		Ledger:       records,
+		Notices:      hooks.Deliveries().(notices.Keeper).Notices(),
 		TrustedSince: func() uint64 { return 0 },
 
-		MasterConsumers: func() ledger.Consumers { return m.cfg.Ledger.Consumers() },
+		MasterConsumers: func() notices.Consumers { return m.cfg.Notices.Consumers() },
 
 		Cache: c, Mirror: hooks, Runs: engine, Status: func() admin.Status { return admin.Status{} },
 	})
@@ -84,6 +87,7 @@ func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 	onSlave.Mirror, err = mirror.New(mirror.Config{Cache: slave, Instance: "b"})
 	m.must(err)
 	onSlave.Ledger = onSlave.Mirror.Deliveries().(ledger.Keeper).Ledger()
+	onSlave.Notices = new(notices.Board)
 	onSlave.Runs, err = runs.New(runs.Config{Cache: slave, Instance: "b"})
 	m.must(err)
 	m.slave, err = New(onSlave)
@@ -126,7 +130,7 @@ func (m *master) reportStep(st admin.Step) {
 	_, err := m.steps.Report(m.t.Context(), []admin.Step{st})
 	m.must(err)
 
-	_, err = m.cfg.Ledger.NewSession().Call(ledger.Call{Op: ledger.OpCommit})
+	_, err = m.cfg.Ledger.NewSession().Call(&call.Commit{})
 	m.must(err)
 }
 

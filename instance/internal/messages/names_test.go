@@ -9,7 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
@@ -95,9 +95,9 @@ func BenchmarkShowByRequestKey(b *testing.B) {
 			program := m.cfg.Ledger.NewSession()
 			for i := range n {
 				id := delivery.RequestID("ann", fmt.Sprint("o-", i))
-				_, err := program.Call(ledger.Call{Op: ledger.OpBegin, Delivery: 1, Workflow: "orders", Message: id})
+				_, err := program.Call(&call.Begin{Delivery: 1, Workflow: "orders", Message: id})
 				m.must(err)
-				_, err = program.Call(ledger.Call{Op: ledger.OpEnd, Delivery: 1, Mode: ledger.Completed})
+				_, err = program.Call(&call.End{Delivery: 1, Outcome: call.Completed})
 				m.must(err)
 			}
 			m.both()

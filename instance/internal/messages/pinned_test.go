@@ -15,6 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/cachetest"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/internal/runs"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
@@ -101,6 +102,7 @@ func loneMasterWith(t *testing.T, entries []pinnedEntry) *API {
 	engine, err := runs.New(runs.Config{Cache: c, Instance: "a"})
 	check(t, err)
 	records := hooks.Deliveries().(ledger.Keeper).Ledger()
+	board := new(notices.Board)
 	a, err := New(Config{
 		Cache:           c,
 		Mirror:          hooks,
@@ -108,7 +110,8 @@ func loneMasterWith(t *testing.T, entries []pinnedEntry) *API {
 		Runs:            engine,
 		Status:          func() admin.Status { return admin.Status{} },
 		TrustedSince:    func() uint64 { return 0 },
-		MasterConsumers: records.Consumers,
+		Notices:         board,
+		MasterConsumers: board.Consumers,
 	})
 	check(t, err)
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
@@ -17,26 +17,26 @@ func TestFewReplacedRecordsTakeTheRoomOfDoneIDs(t *testing.T) {
 		cfg.Caches = []cache.Spec{{Name: cache.DefaultName, MaxEntries: 2*each + kept, Eternal: true}}
 	})
 	program := m.cfg.Ledger.NewSession()
-	consume := func(id, stamp string, charge, end ledger.Mode) (warning string) {
-		begin := ledger.Call{Op: ledger.OpBegin, Mode: ledger.Ordered, Workflow: "orders", Message: id, Stamp: stamp}
-		answer, err := program.Apply(&begin)
+	consume := func(id, stamp string, charge, end call.Outcome) (warning string) {
+		begin := &call.Begin{Source: record.Ordered, Workflow: "orders", Message: id, Stamp: stamp}
+		answer, err := program.Apply(begin)
 		m.must(err)
 
-		program.Post(ledger.Call{Op: ledger.OpEffect, Effect: "charge"})
-		program.Post(ledger.Call{Op: ledger.OpEffectEnd, Effect: "charge", Mode: charge})
-		program.Post(ledger.Call{Op: ledger.OpEnd, Mode: end})
+		program.Post(&call.Effect{Name: "charge"})
+		program.Post(&call.EffectEnd{Name: "charge", Outcome: charge})
+		program.Post(&call.End{Outcome: end})
 		return answer.Warning
 	}
 
 	for i := range each {
-		consume(fmt.Sprint("other/0/", i), "1", ledger.Completed, ledger.Completed)
+		consume(fmt.Sprint("other/0/", i), "1", call.Completed, call.Completed)
 	}
 	for i := range each {
-		consume(fmt.Sprint("t/0/", i), "1", ledger.Failed, ledger.Permanent)
+		consume(fmt.Sprint("t/0/", i), "1", call.Failed, call.Permanent)
 	}
 	for i := range each {
 		id := fmt.Sprint("t/0/", i)
-		warning := consume(id, "2", ledger.Completed, ledger.Completed)
+		warning := consume(id, "2", call.Completed, call.Completed)
 		wantPart(t, warning, record.Key("orders", id, "1", "charge", ""))
 	}
 

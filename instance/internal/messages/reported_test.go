@@ -7,17 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 )
-
-// send passes a call through its line to a session, as a program under an instance does.
-func (m *master) send(program *ledger.Session, c ledger.Call) {
-	m.t.Helper()
-	call, err := ledger.ParseLine(c.AppendLine(nil))
-	m.must(err)
-	_, err = program.Call(call)
-	m.must(err)
-}
 
 func TestLateEffectGetsAdviceUntilItIsAcknowledged(t *testing.T) {
 	m := newMaster(t)
@@ -33,10 +24,10 @@ func TestLateEffectGetsAdviceUntilItIsAcknowledged(t *testing.T) {
 
 func TestAtMost100MistakesGetAdvice(t *testing.T) {
 	m := newMaster(t)
-	program := m.cfg.Ledger.NewSession()
+	program := m.cfg.Notices.Open()
 	for i := range 101 {
-		c := ledger.Call{Op: ledger.OpMistake, Mode: ledger.NestedWrite, Workflow: fmt.Sprint(i), Error: "/out/a"}
-		m.send(program, c)
+		c := &call.Mistake{Kind: call.NestedWrite, Workflow: fmt.Sprint(i), Path: "/out/a"}
+		m.must(program.Note(c))
 	}
 
 	if got := strings.Count(m.advice(), `wrote to "/out/a"`); got != 100 {
@@ -46,16 +37,16 @@ func TestAtMost100MistakesGetAdvice(t *testing.T) {
 
 func TestFailedFilesOfAllPatternsGetOneAdviceBesideALoss(t *testing.T) {
 	m := newMaster(t)
-	program := m.cfg.Ledger.NewSession()
+	program := m.cfg.Notices.Open()
 	consume := func(number uint64, count int, newest string, age time.Duration) {
-		source := ledger.Call{Op: ledger.OpSource, Mode: ledger.Reading, Delivery: number, Workflow: "feeds"}
-		source.Brokers = ledger.FolderScheme + "/srv"
+		source := &call.Source{State: call.Reading, Consumer: number, Workflow: "feeds"}
+		source.Folder = "/srv"
 		source.Advice = "day.csv was overwritten"
-		files := ledger.Call{Op: ledger.OpFailedFiles, Delivery: number, Count: count, Message: newest, Lasted: age}
+		files := &call.FailedFiles{Consumer: number, Count: count, Newest: newest, Age: age}
 
-		m.send(program, source)
-		m.send(program, files)
-		m.send(program, source) // The next report of the source keeps the count.
+		m.must(program.Note(source))
+		m.must(program.Note(files))
+		m.must(program.Note(source)) // The next report of the source keeps the count.
 	}
 
 	consume(1, 2, "old.csv@1", time.Hour)

@@ -5,8 +5,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
@@ -14,11 +14,11 @@ import (
 // deleted topic from one that has yet to be created. So a missing topic counts as a failure if its workflow has
 // consumed messages before, and has no other topic to read now.
 func (s *Sweeper) readSources(a *API, now time.Time) {
-	s.sources = a.cfg.Ledger.Sources()
+	s.sources = a.cfg.Notices.Sources()
 	hasSource := map[string]bool{}
 	consumed := map[string]bool{}
 	for _, source := range s.sources {
-		hasSource[source.Workflow] = hasSource[source.Workflow] || source.Mode != ledger.Absent
+		hasSource[source.Workflow] = hasSource[source.Workflow] || source.State != call.Absent
 	}
 
 	for i, source := range s.sources {
@@ -35,7 +35,7 @@ func (s *Sweeper) readSources(a *API, now time.Time) {
 
 		consumed[name] = has
 		if has {
-			s.sources[i].Mode = ledger.Failed
+			s.sources[i].State = call.Unreadable
 			s.sources[i].Error += ", or was deleted: the workflow has consumed messages before"
 		}
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -20,28 +21,25 @@ func (m *master) sweep() stuck.Findings {
 
 func TestStatusNamesASourceThatCannotBeRead(t *testing.T) {
 	m := newMaster(t)
-	program := m.cfg.Ledger.NewSession()
+	program := m.cfg.Notices.Open()
 	for _, c := range []struct {
-		mode             ledger.Mode
+		state            call.SourceState
 		lasts            time.Duration
 		problems, advice int
 	}{
-		{ledger.Failed, time.Second, 0, 0},
-		{ledger.Failed, time.Minute, 1, 0},
-		{ledger.Reading, time.Hour, 0, 0},
-		{ledger.Waiting, time.Hour, 0, 1},
-		{ledger.Withdrawn, 0, 0, 0},
-		{ledger.Failed, time.Hour, 1, 0},
+		{call.Unreadable, time.Second, 0, 0},
+		{call.Unreadable, time.Minute, 1, 0},
+		{call.Reading, time.Hour, 0, 0},
+		{call.Waiting, time.Hour, 0, 1},
+		{call.Unreadable, time.Hour, 1, 0},
 	} {
-		sent := ledger.Call{Op: ledger.OpSource, Mode: c.mode, Workflow: "orders", Brokers: "k:9092"}
-		if sent.Lasted = c.lasts; c.mode != ledger.Reading {
+		sent := call.Source{State: c.state, Workflow: "orders", Brokers: "k:9092", Lasted: c.lasts}
+		if c.state != call.Reading {
 			sent.Error = "no\n"
 		}
-		call, err := ledger.ParseLine(sent.AppendLine(nil))
-		m.must(err)
-		program.Post(call)
+		m.must(program.Note(&sent))
 		if f := m.sweep(); len(f.Problems) != c.problems || len(f.Advice) != c.advice {
-			t.Fatalf("%s for %s: %v", c.mode, c.lasts, f)
+			t.Fatalf("%s for %s: %v", c.state, c.lasts, f)
 		}
 	}
 	for _, want := range []string{"orders", "k:9092", `no\u000a`} {
@@ -57,10 +55,10 @@ func TestStatusNamesASourceThatCannotBeRead(t *testing.T) {
 func TestMessageThatFailsBeforeItsFirstEffectIsFound(t *testing.T) {
 	m := newMaster(t)
 	program := m.cfg.Ledger.NewSession()
-	outcomes := []ledger.Mode{ledger.Failed, ledger.Failed, ledger.Failed, ledger.Failed, ledger.Completed}
+	outcomes := []call.Outcome{call.Failed, call.Failed, call.Failed, call.Failed, call.Completed}
 	for i, outcome := range outcomes {
-		program.Post(ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: "o-17"})
-		_, err := program.Call(ledger.Call{Op: ledger.OpEnd, Mode: outcome})
+		program.Post(&call.Begin{Workflow: "orders", Message: "o-17"})
+		_, err := program.Call(&call.End{Outcome: outcome})
 		m.must(err)
 		if i == 0 {
 			m.backdate("o-17", 2*stuck.StallTime)
@@ -75,20 +73,22 @@ func TestMessageThatFailsBeforeItsFirstEffectIsFound(t *testing.T) {
 func TestMissingTopicIsAProblemOnceTheWorkflowHasConsumed(t *testing.T) {
 	m := newMaster(t)
 	program := m.cfg.Ledger.NewSession()
-	program.Post(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Ordered, Workflow: "orders", Message: "o-17"})
-	program.Post(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Completed})
+	program.Post(&call.Begin{Source: record.Ordered, Workflow: "orders", Message: "o-17"})
+	program.Post(&call.End{Outcome: call.Completed})
+
+	consumer := m.cfg.Notices.Open()
 	for _, c := range []struct {
 		workflow         string
-		mode             ledger.Mode
+		state            call.SourceState
 		problems, advice int
 	}{
-		{"orders", ledger.Absent, 1, 0},
-		{"orders", ledger.Waiting, 0, 1},
-		{"refunds", ledger.Absent, 0, 1},
+		{"orders", call.Absent, 1, 0},
+		{"orders", call.Waiting, 0, 1},
+		{"refunds", call.Absent, 0, 1},
 	} {
-		program.Post(ledger.Call{Op: ledger.OpSource, Mode: c.mode, Workflow: c.workflow, Lasted: time.Hour})
+		m.must(consumer.Note(&call.Source{State: c.state, Workflow: c.workflow, Lasted: time.Hour}))
 		if f := m.sweep(); len(f.Problems) != c.problems || len(f.Advice) != c.advice {
-			t.Errorf("%s is %s: %v", c.workflow, c.mode, f)
+			t.Errorf("%s is %s: %v", c.workflow, c.state, f)
 		}
 	}
 }
@@ -97,14 +97,10 @@ func TestLastDeliveryThatAStopRefusesIsAProblemOfTheNextMaster(t *testing.T) {
 	for id, want := range map[string]int{"done": 0, "new": 1} {
 		m := newMaster(t)
 		program := m.cfg.Ledger.NewSession()
-		program.Post(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Repeats, Workflow: "orders", Message: "done"})
-		program.Post(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Completed})
-		sent := ledger.Call{Op: ledger.OpExhausted, Workflow: "orders", Message: id, Error: "refused"}
-		call, err := ledger.ParseLine(sent.AppendLine(nil))
-		if err != nil {
-			t.Fatal(err)
-		}
-		program.Post(call)
+		program.Post(&call.Begin{Source: record.Repeats, Workflow: "orders", Message: "done"})
+		program.Post(&call.End{Outcome: call.Completed})
+		sent := &call.Exhausted{Workflow: "orders", Message: id, Error: "refused"}
+		program.Post(sent)
 		m.cfg.Ledger.End()
 		m.cfg.Ledger.Open()
 		m.cfg.Ledger.Search()
@@ -118,12 +114,12 @@ func TestExhaustedMessageIsAProblemUntilItIsAcknowledged(t *testing.T) {
 	for _, hasEffect := range []bool{false, true} {
 		m := newMaster(t)
 		program := m.cfg.Ledger.NewSession()
-		program.Post(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Repeats, Workflow: "orders", Message: "o-17"})
+		program.Post(&call.Begin{Source: record.Repeats, Workflow: "orders", Message: "o-17"})
 		if hasEffect {
-			program.Post(ledger.Call{Op: ledger.OpEffect, Effect: "charge"})
-			program.Post(ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Failed, Effect: "charge"})
+			program.Post(&call.Effect{Name: "charge"})
+			program.Post(&call.EffectEnd{Outcome: call.Failed, Name: "charge"})
 		}
-		program.Post(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed, Exhausted: true})
+		program.Post(&call.End{Outcome: call.Failed, Exhausted: true})
 		for _, want := range []int{1, 0} {
 			m.cfg.Ledger.End()
 			m.cfg.Ledger.Open()
@@ -151,8 +147,8 @@ func (m *master) backdate(key string, by time.Duration) {
 
 func TestConsumerThatReadsCanHaveAdvice(t *testing.T) {
 	m := newMaster(t)
-	sent := ledger.Call{Op: ledger.OpSource, Mode: ledger.Reading, Workflow: "orders", Advice: "a\n"}
-	m.cfg.Ledger.NewSession().Post(sent)
+	sent := &call.Source{State: call.Reading, Workflow: "orders", Advice: "a\n"}
+	m.must(m.cfg.Notices.Open().Note(sent))
 	if f := m.sweep(); len(f.Problems) > 0 || len(f.Advice) != 1 || !strings.Contains(f.Advice[0].Text, `a\u000a`) {
 		t.Errorf("the findings are %v", f)
 	}
@@ -161,10 +157,12 @@ func TestConsumerThatReadsCanHaveAdvice(t *testing.T) {
 func TestMessageIsNotAbandonedDuringItsBackOff(t *testing.T) {
 	m := newMaster(t)
 	program := m.cfg.Ledger.NewSession()
-	program.Post(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Repeats, Workflow: "orders", Message: "o-17"})
-	program.Post(ledger.Call{Op: ledger.OpEffect, Effect: "charge"})
-	program.Post(ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Completed, Effect: "charge"})
-	program.Post(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed})
+	program.Post(&call.Begin{Source: record.Repeats, Workflow: "orders", Message: "o-17"})
+	program.Post(&call.Effect{Name: "charge"})
+	program.Post(&call.EffectEnd{Outcome: call.Completed, Name: "charge"})
+	program.Post(&call.End{Outcome: call.Failed})
+
+	consumer := m.cfg.Notices.Open()
 	for _, c := range []struct {
 		workflow   string
 		redelivery time.Duration
@@ -177,8 +175,8 @@ func TestMessageIsNotAbandonedDuringItsBackOff(t *testing.T) {
 		{"refunds", 2 * time.Hour, time.Hour, 1},
 		{"orders", 48 * time.Hour, 30 * time.Hour, 0},
 	} {
-		sent := ledger.Call{Op: ledger.OpSource, Mode: ledger.Reading, Workflow: c.workflow, Redelivery: c.redelivery}
-		program.Post(sent)
+		sent := &call.Source{State: call.Reading, Workflow: c.workflow, Redelivery: c.redelivery}
+		m.must(consumer.Note(sent))
 		m.clockOffset = c.age
 		if f := m.sweep(); len(f.Problems) > 0 || len(f.Advice) != c.advice {
 			t.Errorf("%+v: findings = %v, want no problem and %d pieces of advice", c, f, c.advice)
@@ -202,27 +200,29 @@ func (m *master) expectUnfinished(want int) {
 func TestRetriedFileMayWaitWhileItsFolderIsConsumed(t *testing.T) {
 	m := newMaster(t)
 	program := m.cfg.Ledger.NewSession()
-	program.Post(ledger.Call{Op: ledger.OpBegin, Workflow: "files", Message: "day.csv"})
-	_, err := program.Call(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Permanent})
+	program.Post(&call.Begin{Workflow: "files", Message: "day.csv"})
+	_, err := program.Call(&call.End{Outcome: call.Permanent})
 	m.must(err)
-	_, err = program.Call(ledger.Call{Op: ledger.OpDue, Workflow: "files"})
+	_, err = program.Call(&call.Due{Workflow: "files"})
 	m.must(err)
 
 	m.must(m.cfg.Ledger.Retry("day.csv"))
 	m.clockOffset = time.Hour
 
+	consumer := m.cfg.Notices.Open()
 	for _, c := range []struct {
-		workflow, source string
-		wantTrouble      bool
+		workflow, folder, brokers string
+		wantTrouble               bool
 	}{
-		{"files", "file:///feeds", false},
-		{"other", "file:///feeds", true},
-		{"files", "k:9092", true},
+		{"files", "/feeds", "", false},
+		{"other", "/feeds", "", true},
+		{"files", "", "k:9092", true},
 	} {
-		program.Post(ledger.Call{Op: ledger.OpSource, Mode: ledger.Reading, Workflow: c.workflow, Brokers: c.source})
+		source := call.Source{State: call.Reading, Workflow: c.workflow, Folder: c.folder, Brokers: c.brokers}
+		m.must(consumer.Note(&source))
 		f, _ := m.get("day.csv")
 		if got := m.troubles(&f.entry, &f.Envelope); (len(got) > 0) != c.wantTrouble {
-			t.Errorf("while %s reads %s, troubles = %v, want any: %v", c.workflow, c.source, got, c.wantTrouble)
+			t.Errorf("while %s reads %s, troubles = %v, want any: %v", c.workflow, c.folder+c.brokers, got, c.wantTrouble)
 		}
 		if !c.wantTrouble {
 			m.expectUnfinished(0)

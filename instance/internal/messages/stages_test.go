@@ -8,36 +8,35 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // fillStages creates a message in each stage but the first, and returns their keys.
 func (m *master) fillStages() map[record.Stage]string {
 	program := m.cfg.Ledger.NewSession()
-	deliver := func(begin ledger.Call, end ledger.Mode) string {
-		begin.Op = ledger.OpBegin
+	deliver := func(begin call.Begin, end call.Outcome) string {
 		begin.Workflow = "orders"
-		program.Post(begin)
-		program.Post(ledger.Call{Op: ledger.OpEffect, Effect: "charge"})
-		program.Post(ledger.Call{Op: ledger.OpEnd, Mode: end, Counts: true})
+		program.Post(&begin)
+		program.Post(&call.Effect{Name: "charge"})
+		program.Post(&call.End{Outcome: end, Counts: true})
 		return begin.Message
 	}
 
-	m.must(m.cfg.Ledger.Drop(deliver(ledger.Call{Message: "dropped"}, ledger.Failed)))
-	m.must(m.cfg.Ledger.Cancel(deliver(ledger.Call{Message: "cancelled"}, ledger.Failed)))
+	m.must(m.cfg.Ledger.Drop(deliver(call.Begin{Message: "dropped"}, call.Failed)))
+	m.must(m.cfg.Ledger.Cancel(deliver(call.Begin{Message: "cancelled"}, call.Failed)))
 	m.deliver("a.csv", (&splitFile{second: errDeclined}).handle)
-	deliver(ledger.Call{Message: "t/0/1", Stamp: "1"}, ledger.Failed)
+	deliver(call.Begin{Message: "t/0/1", Stamp: "1"}, call.Failed)
 
 	return map[record.Stage]string{
-		record.StageActive:    deliver(ledger.Call{Message: "active"}, ledger.Failed),
+		record.StageActive:    deliver(call.Begin{Message: "active"}, call.Failed),
 		record.StageFailed:    "dropped",
-		record.StageGivenUp:   deliver(ledger.Call{Message: "poison", Attempts: 1}, ledger.Failed),
+		record.StageGivenUp:   deliver(call.Begin{Message: "poison", Attempts: 1}, call.Failed),
 		record.StageKept:      "a.csv",
-		record.StageFinal:     deliver(ledger.Call{Message: "declined"}, ledger.Permanent),
+		record.StageFinal:     deliver(call.Begin{Message: "declined"}, call.Permanent),
 		record.StageCancelled: "cancelled",
 		record.StageReplaced:  "t/0/1 (replaced 1)",
-		record.StageDone:      deliver(ledger.Call{Message: "t/0/1", Stamp: "2"}, ledger.Completed),
+		record.StageDone:      deliver(call.Begin{Message: "t/0/1", Stamp: "2"}, call.Completed),
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/agenda"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
@@ -18,14 +18,14 @@ import (
 // premises are the facts outside a resting message on which its verdict depends.
 type premises struct {
 	epoch, trustedSince uint64
-	ledger.Consumers
+	notices.Consumers
 }
 
 func (a *API) readPremises() premises {
 	return premises{
 		epoch:        a.cfg.Cache.Pos().Epoch,
 		trustedSince: a.cfg.TrustedSince(),
-		Consumers:    a.cfg.Ledger.Consumers(),
+		Consumers:    a.cfg.Notices.Consumers(),
 	}
 }
 

@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -73,17 +74,17 @@ func TestSweeperNoticesWhatWritesNoMessage(t *testing.T) {
 	}
 
 	program := m.cfg.Ledger.NewSession()
-	program.Post(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Repeats, Workflow: "orders", Message: "o-17"})
-	program.Post(ledger.Call{Op: ledger.OpEffect, Effect: "charge"})
-	program.Post(ledger.Call{Op: ledger.OpEffectEnd, Effect: "charge", Mode: ledger.Completed})
+	program.Post(&call.Begin{Source: record.Repeats, Workflow: "orders", Message: "o-17"})
+	program.Post(&call.Effect{Name: "charge"})
+	program.Post(&call.EffectEnd{Name: "charge", Outcome: call.Completed})
 	m.clockOffset = 5 * time.Minute
 	expect("during the delivery")
 
 	program.Close()
 	expect("after the program's death", "orders is half done")
 
-	consumer := m.cfg.Ledger.NewSession()
-	consumer.Post(ledger.Call{Op: ledger.OpSource, Mode: ledger.Reading, Workflow: "orders", Redelivery: time.Hour})
+	consumer := m.cfg.Notices.Open()
+	m.must(consumer.Note(&call.Source{State: call.Reading, Workflow: "orders", Redelivery: time.Hour}))
 	expect("during the broker's pause")
 
 	m.clockOffset = time.Hour

@@ -16,10 +16,10 @@ import (
 // classify returns what this instance knows about the message m of the entry e, and what is wrong with it. For the run
 // of a workflow both results are empty, because its state says whether it needs an operator.
 func (a *API) classify(e *cache.Entry, m *codec.Envelope) (stuck.Message, stuck.Verdict) {
-	return a.classifyWith(a.cfg.Ledger, e, m)
+	return a.classifyWith(a.cfg.Notices, e, m)
 }
 
-// consumers has what the consumers of each workflow have reported; see [ledger.Source].
+// consumers has what the consumers of each workflow have reported; see [notices.Source].
 type consumers interface {
 	Redelivery(workflow string) time.Duration
 	ConsumesFolder(workflow string) bool

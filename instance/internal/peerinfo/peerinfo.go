@@ -8,7 +8,7 @@ import (
 	"iter"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
@@ -37,7 +37,7 @@ type MasterReport struct {
 	// Slaves describes the copies of the cache.
 	Slaves []admin.CacheSlave `json:"slaves,omitempty"`
 	// Consumers lets a slave count the same messages as unfinished as the master does.
-	Consumers ledger.Consumers `json:"consumers"`
+	Consumers notices.Consumers `json:"consumers"`
 	// HealthError is the error of the last health check, or "" if that check has passed.
 	HealthError string `json:"healthError,omitempty"`
 }

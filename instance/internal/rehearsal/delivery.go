@@ -3,7 +3,7 @@ package rehearsal
 import (
 	"fmt"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 )
 
 // Program follows the deliveries of one program. Its zero value is ready for use, and the Summary's mutex guards it.
@@ -20,31 +20,35 @@ type delivery struct {
 }
 
 // Observe records a program's call that the ledger has accepted.
-func (s *Summary) Observe(p *Program, c *ledger.Call) {
+func (s *Summary) Observe(p *Program, c call.Call) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	d := p.open[c.Delivery]
-	switch {
-	case c.Op == ledger.OpBegin:
+	switch c := c.(type) {
+	case *call.Begin:
 		p.begin(c, s.workflow(c.Workflow))
-	case c.Op == ledger.OpMistake:
+	case *call.Mistake:
 		s.workflow(c.Workflow).warnOfMistake(c)
-	case c.Op == ledger.OpRehearsal && c.Mode == ledger.Warning:
-		s.workflow(c.Workflow).warn(c.Error)
-	case d == nil: // The calls below need a delivery in progress.
-	case c.Op == ledger.OpRehearsal && c.Mode == ledger.Omitted:
-		d.message.hasOmission = true
-		d.workflow.note(c.Error)
-	case c.Op == ledger.OpResults:
-		d.noteResults()
-	case c.Op == ledger.OpEnd:
-		d.end(c.Mode)
-		delete(p.open, c.Delivery)
+	case *call.RehearsalWarning:
+		s.workflow(c.Workflow).warn(c.Text)
+	case *call.RehearsalOmission:
+		if d := p.open[c.Delivery]; d != nil {
+			d.message.hasOmission = true
+			d.workflow.note(c.Text)
+		}
+	case *call.Results:
+		if d := p.open[c.Delivery]; d != nil {
+			d.noteResults()
+		}
+	case *call.End:
+		if d := p.open[c.Delivery]; d != nil {
+			d.end(c.Outcome)
+			delete(p.open, c.Delivery)
+		}
 	}
 }
 
-func (p *Program) begin(c *ledger.Call, w *workflow) {
+func (p *Program) begin(c *call.Begin, w *workflow) {
 	if w.unfinished[c.Message] == nil {
 		w.unfinished[c.Message] = new(message)
 		w.messages++
@@ -64,8 +68,8 @@ func (d *delivery) noteResults() {
 	}
 }
 
-func (d *delivery) end(outcome ledger.Mode) {
-	if outcome == ledger.Failed {
+func (d *delivery) end(outcome call.Outcome) {
+	if outcome == call.Failed {
 		return
 	}
 
@@ -76,12 +80,12 @@ func (d *delivery) end(outcome ledger.Mode) {
 }
 
 // warnOfMistake repeats a handler's mistake, of which the program also warns without a rehearsal.
-func (w *workflow) warnOfMistake(c *ledger.Call) {
-	switch c.Mode {
-	case ledger.LateEffect:
+func (w *workflow) warnOfMistake(c *call.Mistake) {
+	switch c.Kind {
+	case call.LateEffect:
 		w.warn(fmt.Sprintf("the effect %q never runs, because it was called after its handler or part had "+
 			"succeeded; wait for its goroutine, or start a durable workflow before you answer", c.Effect))
-	case ledger.NestedWrite:
+	case call.NestedWrite:
 		w.warn(fmt.Sprintf("a file has grown during the nested effect %q; unless another goroutine wrote that "+
 			"content, write it directly in the function of the file's own folder.Produce", c.Effect))
 	}

@@ -2,34 +2,25 @@ package rehearsal
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 )
 
 var (
-	restart = ledger.Call{Op: ledger.OpResults}
-	done    = ledger.Call{Op: ledger.OpEnd, Mode: ledger.Completed}
-	failed  = ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed}
+	restart = &call.Results{}
+	done    = &call.End{Outcome: call.Completed}
+	failed  = &call.End{Outcome: call.Failed}
 )
 
-func reportCall(mode ledger.Mode, text string) ledger.Call {
-	return ledger.Call{Op: ledger.OpRehearsal, Mode: mode, Workflow: "orders", Error: text}
-}
-
-// deliver passes the calls of one delivery to s, as they arrive from the stream of steps.
-func deliver(t *testing.T, s *Summary, id string, calls ...ledger.Call) {
+// deliver passes the calls of one delivery to s.
+func deliver(t *testing.T, s *Summary, id string, calls ...call.Call) {
 	t.Helper()
 	var p Program
-	begin := []ledger.Call{{Op: ledger.OpBegin, Workflow: "orders", Message: id}}
-	for _, sent := range slices.Concat(begin, calls) {
-		c, err := ledger.ParseLine(sent.AppendLine(nil))
-		if err != nil {
-			t.Fatal(err)
-		}
-		s.Observe(&p, &c)
+	s.Observe(&p, &call.Begin{Workflow: "orders", Message: id})
+	for _, c := range calls {
+		s.Observe(&p, c)
 	}
 }
 
@@ -49,8 +40,9 @@ func TestSummaryCountsEachMessageOnce(t *testing.T) {
 	deliver(t, &s, "o-1", restart, done)
 	wantText(t, &s, "orders: 1 message rehearsed\n")
 
-	deliver(t, &s, "o-2", restart, reportCall(ledger.Omitted, "overlap"), done)
-	deliver(t, &s, "o-3", reportCall(ledger.Warning, "failure"), reportCall(ledger.Omitted, "failure"), done)
+	deliver(t, &s, "o-2", restart, &call.RehearsalOmission{Text: "overlap"}, done)
+	deliver(t, &s, "o-3", &call.RehearsalWarning{Workflow: "orders", Text: "failure"},
+		&call.RehearsalOmission{Text: "failure"}, done)
 	wantText(t, &s, `
   orders: 2 messages rehearsed (1 only in part), 1 not rehearsed
     warning: failure
@@ -60,7 +52,7 @@ A rehearsal cannot`)
 
 func TestSummaryNamesALateEffect(t *testing.T) {
 	var s Summary
-	late := ledger.Call{Op: ledger.OpMistake, Mode: ledger.LateEffect, Workflow: "orders", Effect: "mail"}
+	late := &call.Mistake{Kind: call.LateEffect, Workflow: "orders", Effect: "mail"}
 	deliver(t, &s, "o-1", restart, done, late)
 	wantText(t, &s, `warning: the effect "mail" never runs`)
 }

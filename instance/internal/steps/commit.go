@@ -6,6 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
@@ -24,19 +25,18 @@ type commit struct {
 }
 
 // commitOf returns the commit for a call that the ledger has applied. The caller holds t.mu.
-func (t *Tracker) commitOf(st *admin.Step, call *ledger.Call, answer *ledger.Answer) *commit {
-	return &commit{report: st, session: t.session, pending: ledger.Pending{Call: *call, Answer: *answer}}
+func (t *Tracker) commitOf(st *admin.Step, answer *ledger.Answer) *commit {
+	return &commit{report: st, session: t.session, pending: ledger.Pending{Answer: *answer}}
 }
 
 // commitAll returns the commit of all reports so far, or nil if nothing is stored. The caller holds t.mu.
 func (t *Tracker) commitAll(st *admin.Step) (*commit, error) {
-	call := ledger.Call{Op: ledger.OpCommit}
-	answer, err := t.session.Apply(&call)
+	answer, err := t.session.Apply(new(call.Commit))
 	if err != nil || !answer.NeedsCommit() {
 		delete(t.uncommitted, st.ID)
 		return nil, err
 	}
-	return t.commitOf(st, &call, &answer), nil
+	return t.commitOf(st, &answer), nil
 }
 
 // awaitEnds waits for the commit of the ends of workflows, until ctx ends.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 )
 
 // payloadDropped is the warning for a payload that is not stored.
@@ -95,12 +95,11 @@ func beginsWorkflow(st *admin.Step) bool {
 
 func nameOf(st *admin.Step) stepName { return stepName{st.Kind, st.Step, st.Instance} }
 
-// endOf returns the call for the end that st reports, without its operation. began is zero if the start was not
-// reported.
-func endOf(st *admin.Step, number uint64, began time.Time) ledger.Call {
-	c := ledger.Call{Delivery: number, Mode: ledger.Completed, Took: unknownTime}
+// endOf returns the end that st reports. began is zero if the start was not reported.
+func endOf(st *admin.Step, number uint64, began time.Time) call.End {
+	c := call.End{Delivery: number, Outcome: call.Completed, Took: unknownTime}
 	if st.Phase == admin.StepFailed {
-		c.Mode = ledger.Failed
+		c.Outcome = call.Failed
 		c.Error = cmp.Or(st.Error, "failed, without a reason given")
 	}
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
 
@@ -16,7 +17,7 @@ import (
 
 // run is a start of a step that has not ended. A producer has one for each parcel, and its end ends them all.
 type run struct {
-	id     string // its ledger.Call.Run
+	id     string // its call.Step.Run
 	parcel string
 	began  time.Time
 
@@ -79,25 +80,18 @@ func (t *Tracker) runOf(m *openMessage, st *admin.Step) (_ *run, isNew bool) {
 	return &run{id: strconv.FormatUint(t.nextNumber(), 10), parcel: parcel, began: time.Now()}, true
 }
 
-// startOf returns the call for the start of a step.
-func startOf(m *openMessage, st *admin.Step, r *run) ledger.Call {
-	call := ledger.Call{Delivery: m.number, Step: st.Step, Instance: st.Instance, Run: r.id}
-	if st.Kind != admin.StepProducer {
-		call.Op = ledger.OpStep
-		call.Mode = ledger.Mode(st.Kind)
-		return call
+// publishOf returns the call for the start of a producer.
+func publishOf(m *openMessage, st *admin.Step, r *run) call.Publish {
+	return call.Publish{
+		Delivery: m.number,
+		Name:     st.Step,
+		Instance: st.Instance,
+		Run:      r.id,
+		Parcel:   r.parcel,
+		Digest:   st.Digest,
+		Listed:   r.parcel != "" && !st.Fence,
+		OnSlave:  st.Fence && !st.Alone,
 	}
-
-	call.Op = ledger.OpPublish
-	call.Fingerprint = st.Digest
-	call.Parcel = r.parcel
-	switch {
-	case st.Fence && !st.Alone:
-		call.Mode = ledger.OnSlave
-	case r.parcel != "" && !st.Fence:
-		call.Mode = ledger.Listed
-	}
-	return call
 }
 
 // beginStep records the start of a step that does not wait for a permission.
@@ -107,11 +101,14 @@ func (t *Tracker) beginStep(m *openMessage, st *admin.Step) error {
 		return nil
 	}
 
-	call := startOf(m, st, r)
-	if call.Op == ledger.OpPublish {
-		call.Mode = ledger.Begun
+	var c call.Call = &call.Step{Delivery: m.number, Kind: st.Kind, Name: st.Step, Instance: st.Instance, Run: r.id}
+	if st.Kind == admin.StepProducer {
+		publish := publishOf(m, st, r)
+		publish.Begun = true
+		c = &publish
 	}
-	answer, err := t.session.Apply(&call)
+
+	answer, err := t.session.Apply(c)
 	if err = cmp.Or(err, refusalOf(st.ID, answer.State)); err != nil {
 		return err
 	}
@@ -125,12 +122,12 @@ func (t *Tracker) beginStep(m *openMessage, st *admin.Step) error {
 // to renew a permission.
 func (t *Tracker) askToPublish(m *openMessage, st *admin.Step, a *admin.StepsAnswer) (*commit, error) {
 	r, isNew := t.runOf(m, st)
-	call := startOf(m, st, r)
+	var request call.Call = new(publishOf(m, st, r))
 	if r.isCommitted {
-		call = ledger.Call{Op: ledger.OpRenew, Delivery: m.number}
+		request = &call.Renew{Delivery: m.number}
 	}
 
-	answer, err := t.session.Apply(&call)
+	answer, err := t.session.Apply(request)
 	if err = cmp.Or(err, refusalOf(st.ID, answer.State)); err != nil {
 		return nil, err
 	}
@@ -144,7 +141,7 @@ func (t *Tracker) askToPublish(m *openMessage, st *admin.Step, a *admin.StepsAns
 		m.steps[nameOf(st)] = append(m.steps[nameOf(st)], r)
 	}
 
-	c := t.commitOf(st, &call, &answer)
+	c := t.commitOf(st, &answer)
 	c.settle = func(isCommitted bool) error {
 		r.waiting--
 		isOpen := t.open[st.ID] == m && slices.Contains(m.steps[nameOf(st)], r)
@@ -170,8 +167,8 @@ func (t *Tracker) withdraw(m *openMessage, name stepName, r *run) {
 	}
 
 	m.steps[name] = slices.DeleteFunc(m.steps[name], func(other *run) bool { return other == r })
-	call := ledger.Call{Op: ledger.OpPublishEnd, Delivery: m.number, Run: r.id, Mode: ledger.Withdrawn}
-	_, _ = t.session.Apply(&call) // After an error the producer stays in doubt, which is safe.
+	end := call.PublishEnd{Delivery: m.number, Run: r.id, Outcome: call.Withdrawn}
+	_, _ = t.session.Apply(&end) // After an error the producer stays in doubt, which is safe.
 }
 
 // endStep ends a step, which it begins first if the program has reported only the end.
@@ -187,18 +184,25 @@ func (t *Tracker) endStep(m *openMessage, st *admin.Step) error {
 	runs := m.steps[name]
 	delete(m.steps, name)
 	for _, r := range runs {
-		call := endOf(st, m.number, r.began)
-		call.Run = r.id
-		call.Op = ledger.OpStepEnd
-		if st.Kind == admin.StepProducer {
-			call.Op = ledger.OpPublishEnd
-		}
-
-		if _, err := t.session.Apply(&call); err != nil {
+		end := endOf(st, m.number, r.began)
+		if err := t.endRun(st.Kind, r, &end); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// endRun ends one run of a step of this kind, with the outcome in end.
+func (t *Tracker) endRun(kind string, r *run, end *call.End) error {
+	var c call.Call = &call.StepEnd{
+		Delivery: end.Delivery, Run: r.id, Outcome: end.Outcome, Error: end.Error, Took: end.Took,
+	}
+	if kind == admin.StepProducer {
+		c = &call.PublishEnd{Delivery: end.Delivery, Run: r.id, Outcome: end.Outcome, Error: end.Error, Took: end.Took}
+	}
+
+	_, err := t.session.Apply(c)
+	return err
 }
 
 // refusalOf returns the error for the state with which the ledger has answered the start of a step, or nil.

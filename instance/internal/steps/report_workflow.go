@@ -8,6 +8,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -17,7 +18,7 @@ import (
 
 // openMessage is a message whose workflow has begun and not ended.
 type openMessage struct {
-	number   uint64 // its ledger.Call.Delivery
+	number   uint64 // the number of its delivery in the calls
 	workflow stepName
 	began    time.Time
 	steps    map[stepName][]*run
@@ -34,12 +35,12 @@ type workflowEnd struct {
 
 // beginWorkflow begins an attempt. A message that is refused as done needs a commit, because its source may forget it.
 func (t *Tracker) beginWorkflow(st *admin.Step) (*commit, error) {
-	call, err := t.beginOf(st)
+	begin, err := t.beginOf(st)
 	if err != nil {
 		return nil, err
 	}
 
-	answer, err := t.session.Apply(&call)
+	answer, err := t.session.Apply(&begin)
 	switch {
 	case errors.Is(err, cache.ErrFull):
 		return nil, apierror.New(admin.KindFull, "too many messages are in flight",
@@ -52,31 +53,29 @@ func (t *Tracker) beginWorkflow(st *admin.Step) (*commit, error) {
 	case answer.State == ledger.Cancelled:
 		return nil, cancelledError(st.ID)
 	case answer.State == ledger.AnswerCompleted:
-		c := t.commitOf(st, &call, &answer)
+		c := t.commitOf(st, &answer)
 		c.refusal = doneError(st.ID)
 		return c, nil
 	}
 
 	delete(t.uncommitted, st.ID)
-	t.open[st.ID] = &openMessage{number: call.Delivery, workflow: nameOf(st), began: time.Now()}
+	t.open[st.ID] = &openMessage{number: begin.Delivery, workflow: nameOf(st), began: time.Now()}
 	return nil, nil
 }
 
 // beginOf returns the call that begins the workflow of st. If the message is open, the call replaces its attempt.
-func (t *Tracker) beginOf(st *admin.Step) (ledger.Call, error) {
+func (t *Tracker) beginOf(st *admin.Step) (call.BeginReport, error) {
 	payload, err := st.RawPayload()
 	if err != nil {
-		return ledger.Call{}, err
+		return call.BeginReport{}, err
 	}
 	if t.cfg.MaxPayload > 0 && len(payload) > t.cfg.MaxPayload {
-		return ledger.Call{}, apierror.New(admin.KindTooLarge,
+		return call.BeginReport{}, apierror.New(admin.KindTooLarge,
 			fmt.Sprintf("the payload has %d bytes, and at most %d are kept", len(payload), t.cfg.MaxPayload),
 			"send a reference to the message, or no payload")
 	}
 
-	call := ledger.Call{
-		Op:         ledger.OpBegin,
-		Mode:       ledger.Again,
+	begin := call.BeginReport{
 		Workflow:   st.Step,
 		Instance:   st.Instance,
 		Message:    st.ID,
@@ -88,16 +87,14 @@ func (t *Tracker) beginOf(st *admin.Step) (ledger.Call, error) {
 	m := t.open[st.ID]
 	switch {
 	case m == nil:
-		call.Delivery = t.nextNumber()
-		if st.Once {
-			call.Mode = ledger.Once
-		}
+		begin.Delivery = t.nextNumber()
+		begin.Once = st.Once
 	case st.Once && !m.repeatable:
-		return call, inFlightError(st)
+		return begin, inFlightError(st)
 	default:
-		call.Delivery = m.number
+		begin.Delivery = m.number
 	}
-	return call, nil
+	return begin, nil
 }
 
 // endWorkflow ends an attempt, which it begins first if the program has reported only the end.
@@ -122,11 +119,8 @@ func (t *Tracker) endWorkflow(st *admin.Step, isAwaited bool) (*commit, error) {
 			"report the end with the workflow's name and instance as at its start")
 	}
 
-	call := endOf(st, m.number, m.began)
-	call.Op = ledger.OpEnd
-
 	delete(t.open, st.ID)
-	answer, err := t.session.Apply(&call)
+	answer, err := t.session.Apply(new(endOf(st, m.number, m.began)))
 	if err != nil || (!answer.NeedsCommit() && !st.Commit) {
 		return nil, err
 	}
@@ -141,7 +135,7 @@ func (t *Tracker) endWorkflow(st *admin.Step, isAwaited bool) (*commit, error) {
 	if !answer.NeedsCommit() {
 		return t.commitAll(st)
 	}
-	return t.commitOf(st, &call, &answer), nil
+	return t.commitOf(st, &answer), nil
 }
 
 func inFlightError(st *admin.Step) error {

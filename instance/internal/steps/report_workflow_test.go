@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 )
 
 func TestSecondStartBeginsAnotherAttemptAndKeepsTheDoubt(t *testing.T) {
@@ -71,8 +71,8 @@ func TestRepeatedRequestIsNoDuplicate(t *testing.T) {
 func TestMessageOfAGoProgramIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
-		begin := ledger.Call{Op: ledger.OpBegin, Mode: ledger.Again, Workflow: "w", Message: "m1"}
-		if _, err := r.OpenSession(1).Apply(&begin); err != nil {
+		begin := &call.BeginReport{Workflow: "w", Message: "m1"}
+		if _, err := r.OpenSession(1).Apply(begin); err != nil {
 			t.Fatal(err)
 		}
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -37,7 +38,7 @@ func TestPollOfResumeDelaysNeitherDeliveryNorRenewal(t *testing.T) {
 
 	polled := make(chan error)
 	go func() {
-		_, err := caller.Call(ledger.Call{Op: ledger.OpDue, Workflow: "orders"})
+		_, err := caller.Call(&call.Due{Workflow: "orders"})
 		polled <- err
 	}()
 	<-lister.began
@@ -45,7 +46,7 @@ func TestPollOfResumeDelaysNeitherDeliveryNorRenewal(t *testing.T) {
 	delivered := make(chan error, 1)
 	go func() {
 		delivered <- orders.Deliver(t.Context(), "o-17", func(ctx context.Context) error {
-			if _, err := caller.Call(ledger.Call{Op: ledger.OpLease}); err != nil {
+			if _, err := caller.Call(&call.Lease{}); err != nil {
 				return err
 			}
 			_, err := profiler.Effect(ctx, "ship", "", func(context.Context, string) (int, error) { return 1, nil })

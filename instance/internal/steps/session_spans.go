@@ -8,22 +8,20 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// unknownTime is the ledger.Call.Took of a step that was reported only by its end, and without a duration.
+// unknownTime is the duration of a step that was reported only by its end, and without a duration.
 const unknownTime = -1
 
 var errRedelivered = errors.New("the message was delivered again")
 
 // deliverySpans holds the profiler's spans for a delivery or a reported message in progress.
 type deliverySpans struct {
-	ctx      context.Context
-	span     profiler.Span
-	workflow string
-	isReport bool
+	ctx  context.Context
+	span profiler.Span
 
 	// Most deliveries run one step at a time. So first holds an open span, or none, and only further ones need the map.
 	first     profiler.Span
@@ -45,50 +43,62 @@ type namedStep struct {
 }
 
 // updateSpan begins or ends the profiler's span for a program's call of the ledger.
-func (s *session) updateSpan(c *ledger.Call) {
+func (s *session) updateSpan(c call.Call) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.noteRehearsal(c)
 
-	d := s.open[c.Delivery]
-	s.noteRehearsal(c, d)
-
-	name := spanName{c.Effect, c.EffectID, c.Run}
-	switch {
-	case c.Op == ledger.OpBegin:
-		s.beginSpans(c, d)
-	case d == nil, c.Op == ledger.OpEffect && codec.IsUndoEntry(c.Effect, c.EffectID):
-		// The delivery has no span, or the effect is only the ledger's internal record of an undo.
-	case c.Op == ledger.OpEffect:
-		d.begin(name, s.repeatedStep(&s.lastProducer, stepName{kind: admin.StepProducer, name: c.Effect}))
-	case c.Op == ledger.OpPublish && !d.has(name): // A program may repeat the start of a producer.
-		d.begin(name, s.repeatedStep(&s.lastProducer, stepName{admin.StepProducer, c.Step, c.Instance}))
-	case c.Op == ledger.OpStep && c.Mode == admin.StepWorkflow: // A workflow inside another one counts as a service.
-		d.begin(name, s.tracker.names.step(stepName{admin.StepService, c.Step, c.Instance}))
-	case c.Op == ledger.OpStep:
-		d.begin(name, s.tracker.names.step(stepName{string(c.Mode), c.Step, c.Instance}))
-	case c.Op == ledger.OpEnd:
-		d.end(tookOf(c), failureOf(c))
-		delete(s.open, c.Delivery)
-		*d = deliverySpans{}
-		endedDeliveries.Put(d)
-	case isEnd(c.Op):
-		d.take(name).EndAfter(tookOf(c), failureOf(c))
+	switch c := c.(type) {
+	case *call.Begin:
+		s.beginSpans(c.Delivery, stepName{kind: admin.StepWorkflow, name: c.Workflow}, c.Message, nil)
+	case *call.BeginReport:
+		s.beginSpans(c.Delivery, stepName{admin.StepWorkflow, c.Workflow, c.Instance}, c.Message, c.Payload)
+	default:
+		if number, ok := call.DeliveryOf(c); ok && s.open[number] != nil {
+			s.updateInnerSpan(s.open[number], c)
+		}
 	}
 }
 
-// beginSpans begins the span of a workflow. replaced is the attempt that a second start replaces, or nil. The caller
-// holds s.mu.
-func (s *session) beginSpans(c *ledger.Call, replaced *deliverySpans) {
-	if replaced != nil {
+// updateInnerSpan is like updateSpan for a call of the delivery d. The caller holds s.mu.
+func (s *session) updateInnerSpan(d *deliverySpans, c call.Call) {
+	switch c := c.(type) {
+	case *call.Effect:
+		step := s.repeatedStep(&s.lastProducer, stepName{kind: admin.StepProducer, name: c.Name})
+		d.begin(spanName{effect: c.Name, id: c.ID}, step)
+	case *call.Publish:
+		if name := (spanName{run: c.Run}); !d.has(name) { // A program may repeat the start of a producer.
+			d.begin(name, s.repeatedStep(&s.lastProducer, stepName{admin.StepProducer, c.Name, c.Instance}))
+		}
+	case *call.Step:
+		name := stepName{c.Kind, c.Name, c.Instance}
+		if c.Kind == admin.StepWorkflow { // A workflow inside another one counts as a service.
+			name.kind = admin.StepService
+		}
+		d.begin(spanName{run: c.Run}, s.tracker.names.step(name))
+	case *call.EffectEnd:
+		d.take(spanName{effect: c.Name, id: c.ID}).EndAfter(shownTime(c.Took), failureOf(c.Outcome, c.Error))
+	case *call.StepEnd:
+		d.take(spanName{run: c.Run}).EndAfter(shownTime(c.Took), failureOf(c.Outcome, c.Error))
+	case *call.PublishEnd:
+		d.take(spanName{run: c.Run}).EndAfter(shownTime(c.Took), failureOf(c.Outcome, c.Error))
+	case *call.End:
+		d.end(shownTime(c.Took), failureOf(c.Outcome, c.Error))
+		delete(s.open, c.Delivery)
+		*d = deliverySpans{}
+		endedDeliveries.Put(d)
+	}
+}
+
+// beginSpans begins the span of a workflow, and ends that of an attempt which it replaces. The caller holds s.mu.
+func (s *session) beginSpans(number uint64, workflow stepName, id string, payload []byte) {
+	if replaced := s.open[number]; replaced != nil {
 		replaced.end(0, errRedelivered)
 	}
 
 	d := endedDeliveries.Get().(*deliverySpans)
-	step := s.repeatedStep(&s.lastWorkflow, stepName{admin.StepWorkflow, c.Workflow, c.Instance})
-	d.ctx, d.span = step.BeginPayload(ledger.Apart, c.Message, c.Payload)
-	d.workflow = c.Workflow
-	d.isReport = c.IsReport()
-	s.open[c.Delivery] = d
+	d.ctx, d.span = s.repeatedStep(&s.lastWorkflow, workflow).BeginPayload(ledger.Apart, id, payload)
+	s.open[number] = d
 }
 
 // repeatedStep returns the profiler's step with this name, and needs no lookup if last has it. It updates last.
@@ -142,18 +152,18 @@ func (d *deliverySpans) end(took time.Duration, err error) {
 	d.span.EndAfter(took, err)
 }
 
-// tookOf returns the duration that a call reports, for the plugins. To them 0 means that it is unknown.
-func tookOf(c *ledger.Call) time.Duration {
-	if c.Took == unknownTime {
+// shownTime returns the duration that a call reports, for the plugins. To them 0 means that it is unknown.
+func shownTime(took time.Duration) time.Duration {
+	if took == unknownTime {
 		return 0
 	}
-	return max(c.Took, time.Nanosecond)
+	return max(took, time.Nanosecond)
 }
 
 // failureOf returns the error that a call reports at the end of a delivery, effect or step, or nil.
-func failureOf(c *ledger.Call) error {
-	if c.Mode == ledger.Completed || c.Mode == ledger.Unknown {
+func failureOf(outcome call.Outcome, text string) error {
+	if outcome == call.Completed || outcome == call.Unstored {
 		return nil
 	}
-	return errors.New(cmp.Or(c.Error, string(c.Mode)))
+	return errors.New(cmp.Or(text, string(outcome)))
 }

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
 )
@@ -26,16 +26,16 @@ func spansOnly(t testing.TB, plugin profiler.Plugin) (*session, *profiler.Profil
 func TestEachParallelEffectEndsItsOwnSpan(t *testing.T) {
 	var ear profilertest.Ear
 	s, p := spansOnly(t, &ear)
-	for _, c := range []ledger.Call{
-		{Op: ledger.OpBegin, Workflow: "orders", Message: "o-17"},
-		{Op: ledger.OpEffect, Effect: "charge"},
-		{Op: ledger.OpEffect, Effect: "ship"},
-		{Op: ledger.OpEffectEnd, Effect: "charge", Mode: ledger.Completed},
-		{Op: ledger.OpEffect, Effect: "mail"},
-		{Op: ledger.OpEffectEnd, Effect: "ship", Mode: ledger.Failed, Error: "closed"},
-		{Op: ledger.OpEnd, Mode: ledger.Failed, Error: "gave up"},
+	for _, c := range []call.Call{
+		&call.Begin{Workflow: "orders", Message: "o-17"},
+		&call.Effect{Name: "charge"},
+		&call.Effect{Name: "ship"},
+		&call.EffectEnd{Name: "charge", Outcome: call.Completed},
+		&call.Effect{Name: "mail"},
+		&call.EffectEnd{Name: "ship", Outcome: call.Failed, Error: "closed"},
+		&call.End{Outcome: call.Failed, Error: "gave up"},
 	} {
-		s.updateSpan(&c)
+		s.updateSpan(c)
 	}
 
 	ends := profilertest.Ends(t, p, &ear)
@@ -51,12 +51,6 @@ func (deafPlugin) Observe([]profiler.Event) {}
 // BenchmarkSpans measures the spans of one delivery with one effect, while 64 deliveries take turns.
 func BenchmarkSpans(b *testing.B) {
 	s, _ := spansOnly(b, deafPlugin{})
-	calls := []ledger.Call{
-		{Op: ledger.OpBegin, Workflow: "orders"},
-		{Op: ledger.OpEffect, Effect: "ship", EffectID: "1"},
-		{Op: ledger.OpEffectEnd, Effect: "ship", EffectID: "1", Mode: ledger.Completed},
-		{Op: ledger.OpEnd, Mode: ledger.Completed},
-	}
 	var ids [64]string
 	for i := range ids {
 		ids[i] = "order-" + strconv.Itoa(i)
@@ -64,12 +58,17 @@ func BenchmarkSpans(b *testing.B) {
 
 	b.ReportAllocs()
 	for range b.N / len(ids) {
-		for _, c := range calls {
-			for i, id := range ids {
-				c.Delivery = uint64(i)
-				c.Message = id
-				s.updateSpan(&c)
-			}
+		for i, id := range ids {
+			s.updateSpan(&call.Begin{Delivery: uint64(i), Workflow: "orders", Message: id})
+		}
+		for i := range uint64(len(ids)) {
+			s.updateSpan(&call.Effect{Delivery: i, Name: "ship", ID: "1"})
+		}
+		for i := range uint64(len(ids)) {
+			s.updateSpan(&call.EffectEnd{Delivery: i, Name: "ship", ID: "1", Outcome: call.Completed})
+		}
+		for i := range uint64(len(ids)) {
+			s.updateSpan(&call.End{Delivery: i, Outcome: call.Completed})
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -69,9 +70,10 @@ func newRig(t *testing.T, options ...func(*rig, *Config, *profiler.Config)) *rig
 
 	events := profiler.Config{Plugins: []profiler.Plugin{&r.plugin}}
 	cfg := Config{
-		Ledger: ledger.New(r.store),
-		Lease:  r.store.Lease,
-		Token:  func() string { return "0-a" },
+		Ledger:  ledger.New(r.store),
+		Notices: new(notices.Board),
+		Lease:   r.store.Lease,
+		Token:   func() string { return "0-a" },
 		Status: func() admin.Status {
 			return admin.Status{Instance: admin.Instance{ID: "1"}, Master: &admin.Master{ID: "2", Name: "b"}}
 		},

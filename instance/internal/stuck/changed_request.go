@@ -3,7 +3,7 @@ package stuck
 import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -12,7 +12,7 @@ import (
 //
 // The finding leaves out the request's id, because scripts treat any id in the status as unfinished work. This request
 // may be finished by now, if the caller has sent the original content again.
-func changedRequest(m ledger.Mistake) *finding.Draft {
+func changedRequest(m notices.Mistake) *finding.Draft {
 	return finding.Describe(admin.AdviceUnfinished, m.Workflow+" has a changed request",
 		"A half-done request of %.64q was refused, because its repetition differs.", m.Workflow).
 		Explain("An earlier try with the same idempotency key had begun an effect, and had not succeeded.").

@@ -5,12 +5,12 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // AddCircles adds advice for each workflow whose failed messages keep coming back from a poison topic.
-func (f *Findings) AddCircles(circles []ledger.Circle, cluster shell.Target) {
+func (f *Findings) AddCircles(circles []notices.Circle, cluster shell.Target) {
 	for _, c := range circles {
 		count := fmt.Sprintf("%d failed messages circle", c.Count)
 		if c.Count == 1 {

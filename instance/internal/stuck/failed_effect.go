@@ -3,13 +3,13 @@ package stuck
 import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // doneDespiteFailure describes a request that is done although an effect has failed. It leaves out the
 // request's id, because the effect may be optional, and scripts treat an id in the status as unfinished work.
-func doneDespiteFailure(m ledger.Mistake) *finding.Draft {
+func doneDespiteFailure(m notices.Mistake) *finding.Draft {
 	d := finding.Describe(admin.AdviceUnfinished, m.Workflow+" has a failed effect",
 		"The effect %.64q of the workflow %.64q has failed, and will not be repeated.", m.Effect, m.Workflow).
 		Explain("Its request is done, because later work succeeded, and the service reported a success at %s.",

@@ -1,30 +1,28 @@
 package stuck
 
 import (
-	"strings"
-
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // AddFailedFiles adds advice for each workflow and folder with files in "error" that no other finding names.
-func (f *Findings) AddFailedFiles(sources []ledger.Source, cluster shell.Target) {
+func (f *Findings) AddFailedFiles(sources []notices.Source, cluster shell.Target) {
 	for _, s := range sumFailedFiles(sources) {
 		f.Advice = append(f.Advice, failedFiles(s).Finding(cluster))
 	}
 }
 
 // sumFailedFiles returns the sources that have failed files. It joins those that differ only in their patterns.
-func sumFailedFiles(sources []ledger.Source) (sums []ledger.Source) {
+func sumFailedFiles(sources []notices.Source) (sums []notices.Source) {
 	indexOf := map[[2]string]int{}
 	for _, s := range sources {
 		if s.FailedFiles.Count <= 0 {
 			continue
 		}
 
-		key := [2]string{s.Workflow, s.Brokers}
+		key := [2]string{s.Workflow, s.Folder}
 		i, isListed := indexOf[key]
 		if !isListed {
 			indexOf[key] = len(sums)
@@ -44,9 +42,9 @@ func sumFailedFiles(sources []ledger.Source) (sums []ledger.Source) {
 
 // failedFiles describes the newest failed file of a folder, and counts the others. Its message is not in flight, so a
 // cancel would be refused, and its record may have been evicted.
-func failedFiles(s ledger.Source) *finding.Draft {
+func failedFiles(s notices.Source) *finding.Draft {
 	files := s.FailedFiles
-	folder := strings.TrimPrefix(s.Brokers, ledger.FolderScheme)
+	folder := s.Folder
 	path := errorPath(files.Newest, s.Workflow)
 
 	d := finding.Describe(admin.AdviceUnfinished, s.Workflow+" has failed files in "+folder,

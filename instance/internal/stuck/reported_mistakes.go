@@ -3,23 +3,24 @@ package stuck
 import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // This file explains the mistakes that a program has noticed, and has reported to its instance.
 
 // mistakeFindings describes each kind of mistake.
-var mistakeFindings = map[ledger.Mode]func(ledger.Mistake) *finding.Draft{
-	ledger.FailedEffect:   doneDespiteFailure,
-	ledger.LateEffect:     lateEffect,
-	ledger.NestedWrite:    nestedWrite,
-	ledger.ReusedID:       reusedID,
-	ledger.ChangedRequest: changedRequest,
+var mistakeFindings = map[call.MistakeKind]func(notices.Mistake) *finding.Draft{
+	call.FailedEffect:   doneDespiteFailure,
+	call.LateEffect:     lateEffect,
+	call.NestedWrite:    nestedWrite,
+	call.ReusedID:       reusedID,
+	call.ChangedRequest: changedRequest,
 }
 
 // AddMistakes adds advice for each mistake that a program has reported.
-func (f *Findings) AddMistakes(mistakes []ledger.Mistake, cluster shell.Target) {
+func (f *Findings) AddMistakes(mistakes []notices.Mistake, cluster shell.Target) {
 	for _, m := range mistakes {
 		describe, isKnown := mistakeFindings[m.Kind]
 		if !isKnown {
@@ -34,7 +35,7 @@ func (f *Findings) AddMistakes(mistakes []ledger.Mistake, cluster shell.Target) 
 	}
 }
 
-func lateEffect(m ledger.Mistake) *finding.Draft {
+func lateEffect(m notices.Mistake) *finding.Draft {
 	return finding.Describe(admin.AdviceUnfinished, m.Workflow+" has a late effect",
 		"The effect %.64q never runs, because it is called too late in the workflow %.64q.", m.Effect, m.Workflow).
 		Explain("The service began this step in the background, after it had reported the work as done.").
@@ -43,7 +44,7 @@ func lateEffect(m ledger.Mistake) *finding.Draft {
 		Remedy("Do the missing work by hand, because a message that is done does not run again.")
 }
 
-func nestedWrite(m ledger.Mistake) *finding.Draft {
+func nestedWrite(m notices.Mistake) *finding.Draft {
 	return finding.Describe(admin.AdviceUnfinished, m.Workflow+" writes from a nested effect",
 		"The workflow %.64q may publish an incomplete file.", m.Workflow).
 		Explain("While the effect %.64q of the message %.200q ran at %s, the program wrote to %q.",
@@ -55,7 +56,7 @@ func nestedWrite(m ledger.Mistake) *finding.Draft {
 		Remedy("Check the files that were being written during a failure or a takeover. The service's log names them.")
 }
 
-func reusedID(m ledger.Mistake) *finding.Draft {
+func reusedID(m notices.Mistake) *finding.Draft {
 	return finding.Describe(admin.AdviceSourceDiffers, m.Workflow+" has a reused id",
 		"The workflow %.64q has skipped a message with the reused id %.200q.", m.Workflow, m.ID).
 		Explain("That id came again with another payload at %s, and counted as a duplicate.", timestamp(m.At)).

@@ -7,15 +7,14 @@ import (
 	"strconv"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
-	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
-// In the stream of steps, a line with the flag d is a call of a delivery: a request about a message that the program
-// has passed to Deliver; see PROTOCOL.md §12.5. The goroutine that reads the stream applies each call at once, which
-// keeps the calls in order. If an answer has to wait for a commit, a worker waits for it.
+// Each line of the stream of steps is a call; see package call. The goroutine that reads the stream applies each at
+// once, which keeps the calls in order. If an answer has to wait for a commit, a worker waits for it.
 
-// sessionOpener is a [Steps] that also accepts requests about the messages that a program passes to Deliver.
+// sessionOpener is a [Steps] that also accepts the calls of the stream.
 type sessionOpener interface {
 	// OpenSession begins the session of one program. pid is its process, and is not positive if that is unknown.
 	OpenSession(pid int) ledger.Server
@@ -31,18 +30,32 @@ func tagOf(line []byte) uint64 {
 	return tag
 }
 
-// handleCall applies a request about a delivery. It answers at once, unless the answer has to wait for a commit.
+// parse returns the call that follows the tag of a line, or nil if the line has no effect.
+func (s *stepStream) parse(tag uint64, line []byte) (_ call.Call, err error) {
+	_, text, _ := bytes.Cut(line, []byte{'\t'})
+	if s.protocol == protocol0140 {
+		if text, err = translate0140(tag, text); text == nil {
+			return nil, err
+		}
+	}
+	return s.parser.Parse(text)
+}
+
+// handleCall applies the call in a line. It answers at once, unless the answer has to wait for a commit.
 func (s *stepStream) handleCall(line []byte) {
-	_, fields, _ := bytes.Cut(line, []byte("\t"+stream.CallFlag+"\t"))
 	tag := tagOf(line)
+	c, err := s.parse(tag, line)
 	d, offered := s.api.Steps.(sessionOpener)
-	var err error
-	s.call, err = ledger.ParseLine(fields)
 	if !offered {
 		err = errors.New("this instance accepts no deliveries")
 	}
-	if err != nil {
+
+	switch {
+	case err != nil:
 		s.refuse(tag, admin.Usage(err.Error(), ""))
+		return
+	case c == nil:
+		s.answerCall(tag, new(ledger.Answer), nil)
 		return
 	}
 
@@ -50,7 +63,7 @@ func (s *stepStream) handleCall(line []byte) {
 		s.session = d.OpenSession(s.pid)
 	}
 
-	a, err := s.applyCall(&s.call)
+	a, err := s.applyCall(c)
 	if err != nil || !a.NeedsCommit() {
 		s.answerCall(tag, &a, err)
 		return
@@ -65,16 +78,17 @@ func (s *stepStream) handleCall(line []byte) {
 	if s.uncommitted.calls == nil {
 		s.uncommitted.calls = s.spareList()
 	}
-	s.uncommitted.calls = append(s.uncommitted.calls, ledger.Pending{Tag: tag, Call: s.call, Answer: a})
+	s.uncommitted.calls = append(s.uncommitted.calls, ledger.Pending{Tag: tag, Answer: a})
 	s.uncommitted.size += len(line) + stepOverhead
 }
 
-// applyCall passes a request about a delivery to the session, and turns a panic into an error.
-func (s *stepStream) applyCall(c *ledger.Call) (_ ledger.Answer, err error) {
+// applyCall passes a call to the session, and turns a panic into an error.
+func (s *stepStream) applyCall(c call.Call) (_ ledger.Answer, err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			s.api.Log.Error().Interface("panic", v).Str("path", "/v1/steps").Msg("admin request failed")
-			err = fmt.Errorf("an internal error of interlok-ha in the call %s; its log has the details", c.Op)
+			err = fmt.Errorf("an internal error of interlok-ha in the call %s; its log has the details",
+				call.Operation(c))
 		}
 	}()
 	return s.session.Apply(c)
@@ -130,6 +144,10 @@ func (s *stepStream) answerCall(tag uint64, a *ledger.Answer, err error) {
 	if err != nil {
 		s.refuse(tag, err)
 		return
+	}
+
+	if s.protocol == protocol0140 {
+		a.Progress = progress0140(a.Progress)
 	}
 
 	// A long list takes milliseconds to encode, which the other answers must not wait for.

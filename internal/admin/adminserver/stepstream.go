@@ -15,12 +15,13 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
-// On the Unix socket, the answers to POST /v1/steps offer an upgrade to stream.Protocol. A program that accepts the
-// upgrade sends the lines of all its messages over one connection, without waiting for earlier answers. The lines are
+// On the Unix socket, a program can upgrade a request to POST /v1/steps to stream.Protocol. After the upgrade it
+// sends the lines of all its messages over one connection, without waiting for earlier answers. The lines are
 // applied in order, and an answer that waits for a commit delays no other. PROTOCOL.md §12 has the format.
 const (
 	maxStepStreams   = 128      // further programs are refused
@@ -29,22 +30,17 @@ const (
 	maxIdleWorkers   = 256      // idle workers that a stream keeps, because their stacks have grown already
 )
 
-// withStream returns a handler that offers and serves the upgrade of a connection to a stream of steps. It passes other
+// withStream returns a handler that serves the upgrade of a connection to a stream of steps. It passes other
 // requests to h.
 func (a *api) withStream(h handler) handler {
 	var open atomic.Int32
 	return func(w http.ResponseWriter, r *http.Request) (any, error) {
-		// The upgrade is not offered over TCP. There each request has to send the token, which may have been withdrawn
+		// The upgrade is not possible over TCP. There each request has to send the token, which may have been withdrawn
 		// since the last request.
 		_, local := r.Context().Value(http.LocalAddrContextKey).(*net.UnixAddr)
-		if !local || a.Steps == nil {
-			return h(w, r)
-		}
-
-		if r.Header.Get("Upgrade") != stream.Protocol {
-			if open.Load() < maxStepStreams {
-				w.Header().Set("Upgrade", stream.Protocol)
-			}
+		protocol := r.Header.Get("Upgrade")
+		isKnown := protocol == stream.Protocol || protocol == protocol0140
+		if !local || a.Steps == nil || !isKnown {
 			return h(w, r)
 		}
 
@@ -60,7 +56,7 @@ func (a *api) withStream(h handler) handler {
 		}
 		early, _ := buffered.Peek(buffered.Reader.Buffered())
 
-		stream := newStepStream(a, conn)
+		stream := newStepStream(a, conn, protocol)
 		stream.pid, _ = callerPID(r) // A caller from the network has none.
 		stream.serve(r.Context(), io.MultiReader(bytes.NewReader(early), conn))
 		return nil, nil
@@ -70,17 +66,18 @@ func (a *api) withStream(h handler) handler {
 // stepStream is a connection on which a program sends lines. The goroutine that reads it applies them, and workers wait
 // for the commits.
 type stepStream struct {
-	api     *api
-	conn    net.Conn
-	pid     int             // the process of the program; not positive if it is unknown
-	ctx     context.Context // ends when the program hangs up, or the instance stops
-	next    chan streamItem // idle workers receive from it
-	workers sync.WaitGroup
-	session ledger.Server // nil until the first call
+	api      *api
+	conn     net.Conn
+	protocol string
+	pid      int             // the process of the program; not positive if it is unknown
+	ctx      context.Context // ends when the program hangs up, or the instance stops
+	next     chan streamItem // idle workers receive from it
+	workers  sync.WaitGroup
+	session  ledger.Server // nil until the first call
 
 	// Only the reader uses these fields.
-	call        ledger.Call // the call in the current line
-	uncommitted streamItem  // the calls since the last read that wait for a commit
+	parser      call.Parser
+	uncommitted streamItem // the calls since the last read that wait for a commit
 
 	mu        sync.Mutex // guards the fields below
 	heldBytes int        // size in bytes of the lines that workers have yet to answer
@@ -99,12 +96,12 @@ type streamItem struct {
 	calls []ledger.Pending
 }
 
-func newStepStream(a *api, conn net.Conn) *stepStream {
-	s := &stepStream{api: a, conn: conn}
+func newStepStream(a *api, conn net.Conn, protocol string) *stepStream {
+	s := &stepStream{api: a, conn: conn, protocol: protocol}
 	s.next = make(chan streamItem, 64) // the reader need not wait until a new worker runs
 	s.room.L = &s.mu
 	s.answers = []byte("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " +
-		stream.Protocol + "\r\n" + stream.Announcement + "\r\n")
+		protocol + "\r\n" + stream.Announcement + "\r\n")
 	return s
 }
 

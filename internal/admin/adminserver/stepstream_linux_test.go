@@ -14,6 +14,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
@@ -39,9 +40,9 @@ type gatedSession struct {
 	closed chan struct{}
 }
 
-func (s *gatedSession) Apply(c *ledger.Call) (ledger.Answer, error) {
-	if c.Effect == "slow" { // Only the ledger can make an answer that waits.
-		return s.ledger.Apply(&ledger.Call{Op: ledger.OpSignal})
+func (s *gatedSession) Apply(c call.Call) (ledger.Answer, error) {
+	if effect, ok := c.(*call.Effect); ok && effect.Name == "slow" { // Only the ledger can make an answer that waits.
+		return s.ledger.Apply(&call.Signal{})
 	}
 	return ledger.Answer{Left: time.Minute}, nil
 }
@@ -60,8 +61,8 @@ func (s *gatedSession) Close() { close(s.closed) }
 
 // effectLine returns the line that begins an effect.
 func effectLine(tag int, name string) string {
-	c := ledger.Call{Op: ledger.OpEffect, Effect: name}
-	return fmt.Sprintf("%d\td\t%s\n", tag, c.AppendLine(nil))
+	c := &call.Effect{Name: name}
+	return fmt.Sprintf("%d\t%s\n", tag, call.Append(nil, c))
 }
 
 func TestAnswerThatWaitsForACommitDelaysNoLaterCall(t *testing.T) {
@@ -137,7 +138,7 @@ func TestStreamsAreLimited(t *testing.T) {
 // piped serves a stream without a socket, for a test in a bubble.
 func piped(t *testing.T, g Steps) rawStream {
 	near, far := net.Pipe()
-	go newStepStream(newAPI(Config{Node: newFakeNode(), Steps: g}, nil), far).serve(context.Background(), far)
+	go newStepStream(newAPI(Config{Node: newFakeNode(), Steps: g}, nil), far, stream.Protocol).serve(context.Background(), far)
 	t.Cleanup(func() { near.Close() })
 	s := rawStream{near, t, bufio.NewReader(near)}
 	if resp, err := http.ReadResponse(s.in, nil); err != nil || resp.Body.Close() != nil {

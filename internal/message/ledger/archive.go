@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/archive"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
@@ -22,18 +23,6 @@ type Archive interface {
 	Archived(id, stamp, fingerprint string) []record.Record
 	// Unarchive removes a workflow's messages with this id from the archive, and waits for nothing.
 	Unarchive(workflow, id string) error
-}
-
-// beginOptions is the payload of an OpBegin in the stream of steps.
-type beginOptions struct {
-	RememberMs int64  `json:"rememberMs"`
-	Attempts   uint32 `json:"attempts,omitempty"`
-	Redelivers bool   `json:"repeats,omitempty"`
-	Payload    []byte `json:"payload,omitempty"`
-}
-
-func (o beginOptions) remember() time.Duration {
-	return time.Duration(min(o.RememberMs, archive.MaxTime.Milliseconds())) * time.Millisecond
 }
 
 // promiseToRemember makes the archive recognise the ended messages of a workflow for the duration d, which the program
@@ -61,7 +50,7 @@ func (l *Ledger) promiseAtEnd(r *reservation) {
 		endedMessages = 1
 	}
 
-	// The result says why the duration has no effect. The program has received that reason in the answer to OpBegin.
+	// The result says why the duration has no effect. The program has received that reason in the answer to call.Begin.
 	_ = l.promiseToRemember(r.Workflow, r.remember, endedMessages)
 }
 
@@ -75,7 +64,7 @@ func (l *Ledger) renewPromise(workflow string) {
 
 // loadFromArchive looks in the archive for a message that seems new, because its record may have been evicted. If the
 // message is there, the archived record replaces r.
-func (l *Ledger) loadFromArchive(r *record.Record, c *Call) (found bool) {
+func (l *Ledger) loadFromArchive(r *record.Record, c *call.Begin) (found bool) {
 	if r.Stage() != record.StageNew || l.archive == nil {
 		return false
 	}
@@ -140,7 +129,7 @@ func (l *Ledger) Restore(workflow, id string) (key string, _ error) {
 		return r.Key, err
 	}
 
-	found := l.loadFromArchive(&r, &Call{Workflow: workflow, Message: id})
+	found := l.loadFromArchive(&r, &call.Begin{Workflow: workflow, Message: id})
 	if !found {
 		return r.Key, nil
 	}

@@ -3,6 +3,7 @@ package ledger
 import (
 	"math"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
@@ -28,7 +29,7 @@ func (r *reservation) isNeededForRetry() bool {
 // keepForRetry sets a message aside that has failed for good but is needed for a retry, and reports whether it did.
 // MaxKept does not apply if a broker may have the only copy, and would delete it. Such messages stay unacknowledged,
 // so the broker's own limit for those bounds their number.
-func (l *Ledger) keepForRetry(r *reservation, end *Call) bool {
+func (l *Ledger) keepForRetry(r *reservation, end *call.End) bool {
 	room := MaxKept
 	if r.Source == record.Repeats && !end.Retained {
 		room = math.MaxInt
@@ -37,9 +38,9 @@ func (l *Ledger) keepForRetry(r *reservation, end *Call) bool {
 }
 
 // setAside moves a message to StageGivenUp or StageKept, and returns false if its workflow already has room messages in
-// that stage. The caller holds the store's lock, has called findSetAside before, and saves the record.
+// that stage. The caller holds the store's lock, has called searchInFlight before, and saves the record.
 func (l *Ledger) setAside(r *record.Record, stage record.Stage, on record.Event, room int) bool {
-	if l.searchedInFlight.Load() != l.term.Load() { // The term has changed since findSetAside.
+	if l.searchedInFlight.Load() != l.term.Load() { // The term has changed since searchInFlight.
 		return false
 	}
 
@@ -56,12 +57,4 @@ func (l *Ledger) setAside(r *record.Record, stage record.Stage, on record.Event,
 
 	r.MoveTo(stage, on)
 	return true
-}
-
-// findSetAside lists the messages that earlier masters have set aside, if the call may set another one aside.
-func (s *Session) findSetAside(c *Call) {
-	hasFailedForGood := c.Op == OpEnd && c.Mode == Permanent
-	if c.Attempts > 0 || hasFailedForGood {
-		s.ledger.searchInFlight()
-	}
 }

@@ -3,6 +3,7 @@ package ledger
 import (
 	"fmt"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
@@ -34,7 +35,7 @@ func (l *Ledger) giveUp(r *record.Record) bool {
 
 // limitCrashes returns the answer for a message that must not begin because it may kill the process. The state of that
 // answer is empty for any other message.
-func (s *Session) limitCrashes(r record.Record, c *Call, term uint64) (Answer, error) {
+func (s *Session) limitCrashes(r record.Record, c *call.Begin, term uint64) (Answer, error) {
 	crashes := crashesOf(&r)
 	if c.Attempts == 0 || crashes < suspectCrashes {
 		return Answer{}, nil
@@ -58,7 +59,7 @@ func (s *Session) limitCrashes(r record.Record, c *Call, term uint64) (Answer, e
 
 // commitsStart reports whether the handler has to wait until the start of its attempt is committed. Otherwise a message
 // could escape its count by killing the instance before that write is replicated. That is likely in an embedded
-// program, which alone passes Call.Interrupt to the ledger, and after an attempt that was cut off.
+// program, which alone passes Begin.Interrupt to the ledger, and after an attempt that was cut off.
 func (r *reservation) commitsStart() bool {
 	return r.maxFailures > 0 && (r.onInterrupt != nil || r.Crashes > 0)
 }
@@ -79,7 +80,7 @@ func (l *Ledger) uncountStart(r *reservation) {
 }
 
 // countFailure counts an attempt that has failed by itself, and reports whether its message is now given up.
-func (l *Ledger) countFailure(r *reservation, end *Call) bool {
+func (l *Ledger) countFailure(r *reservation, end *call.End) bool {
 	if r.maxFailures == 0 || !end.Counts {
 		return false
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
@@ -30,13 +31,13 @@ func repeatedAfter(hasQuorum bool, deposed ...record.Record) (repeated []string)
 
 	rec := record.New(record.Delivery, "day.csv", "files", record.StageActive)
 	rec.Diverged = true
-	r := reserve(rec, new(Call), 1)
+	r := reserve(rec, new(call.Begin), 1)
 	r.deposed = l.loadDeposedWork(&r.Record)
 
 	for _, n := range []effectName{
 		{"open", ""}, {"post", "7"}, {"mail", "post#7/"}, {"post", "8"}, {"mail", "post#8/"}, {"close", ""},
 	} {
-		r.beginEffect(&Call{Effect: n.name, EffectID: n.id})
+		r.beginEffect(&call.Effect{Name: n.name, ID: n.id})
 		if r.Effects[r.effectIndex(n)].Tries > 1 {
 			repeated = append(repeated, n.name+n.id)
 		}

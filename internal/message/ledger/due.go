@@ -9,10 +9,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
-// maxDueBytes limits the ids in one answer to OpDue.
+// maxDueBytes limits the ids in one answer to call.Due.
 const maxDueBytes = 256 << 10
 
-// NoWorkflow is a name under which no program delivers messages. An OpDue for it lists nothing, so it is the cheapest
+// NoWorkflow is a name under which no program delivers messages. An call.Due for it lists nothing, so it is the cheapest
 // call that fails both on a slave and during a planned stop, in every release.
 const NoWorkflow = "(no workflow: a check of mastership)"
 
@@ -26,7 +26,7 @@ type Agenda interface {
 	Outlines(workflow string) iter.Seq[*record.Record]
 }
 
-// listDue answers OpDue. It lists the unfinished messages of a workflow whose pause between attempts is over. The
+// listDue answers call.Due. It lists the unfinished messages of a workflow whose pause between attempts is over. The
 // messages that were interrupted least often come first, and among them those that have waited longest.
 func (l *Ledger) listDue(workflow string) (a Answer) {
 	size := 0
@@ -77,7 +77,7 @@ func (l *Ledger) isIdle(key string) bool {
 	return !l.Holds(key)
 }
 
-// dueOf describes a message for the answer to OpDue.
+// dueOf describes a message for the answer to call.Due.
 func dueOf(r *record.Record) Due {
 	// A message is suspect if its last attempt and the one before it were both interrupted.
 	due := Due{ID: r.ID, Suspect: r.Open && r.Crashes > 0}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
@@ -13,10 +14,6 @@ import (
 
 // A part of profiler.Each is an effect whose id is its number. When it completes, its entry and those of the effects
 // inside it are folded into a [record.Checkpoint], in the same write. So a record grows only with the parts that are not done.
-
-// OpEach declares that the effects with one name are parts. A program repeats the call to show that it is still reading
-// its input. With the mode Completed, it reports that the input has ended.
-const OpEach Op = "each"
 
 // checkpoint returns the checkpoint with this name, or nil.
 func (r *reservation) checkpoint(name string) *record.Checkpoint {
@@ -28,25 +25,27 @@ func (r *reservation) checkpoint(name string) *record.Checkpoint {
 	return nil
 }
 
-// noteEach carries out OpEach. If the parts must not run, it returns the state for the answer.
-func (r *reservation) noteEach(c *Call) (state AnswerState) {
-	if p := r.checkpoint(c.Effect); p != nil {
-		if c.Mode == Completed && p.Last > 0 { // an empty input needs no checkpoint
+// noteEach carries out call.Each. If the parts must not run, it returns the state for the answer, or an error.
+func (r *reservation) noteEach(c *call.Each) (AnswerState, error) {
+	if p := r.checkpoint(c.Name); p != nil {
+		if c.Ended && p.Last > 0 { // an empty input needs no checkpoint
 			p.Ended = true
 		}
-		return ""
+		return "", nil
 	}
 
-	hasName := func(e record.Effect) bool { return e.Name == c.Effect && r.partAround(e.ID) == "" }
+	hasName := func(e record.Effect) bool { return e.Name == c.Name && r.partAround(e.ID) == "" }
 	isUnreadable := func(p *record.Checkpoint) bool { return p.Unreadable != nil }
 	switch {
-	case slices.ContainsFunc(r.Effects, hasName), slices.ContainsFunc(r.Checkpoints, isUnreadable):
-		return Differs
+	case slices.ContainsFunc(r.Checkpoints, isUnreadable):
+		return "", codec.ErrCheckpoint
+	case slices.ContainsFunc(r.Effects, hasName):
+		return Differs, nil
 	case len(r.checkpoints) >= MaxEffects:
-		return Full
+		return Full, nil
 	}
-	r.checkpoints = append(r.checkpoints, &record.Checkpoint{Name: c.Effect})
-	return ""
+	r.checkpoints = append(r.checkpoints, &record.Checkpoint{Name: c.Name})
+	return "", nil
 }
 
 // asPart returns the checkpoint and the number of the effect with this name and id, or nil if that is no part.
@@ -75,8 +74,8 @@ func (r *reservation) partAround(id string) string {
 }
 
 // beginPart is like beginEffect, and also updates the checkpoint if the effect is a part.
-func (r *reservation) beginPart(c *Call) (state AnswerState) {
-	p, number := r.asPart(c.Effect, c.EffectID)
+func (r *reservation) beginPart(c *call.Effect) (state AnswerState) {
+	p, number := r.asPart(c.Name, c.ID)
 	switch {
 	case p == nil:
 		return r.beginEffect(c)
@@ -102,9 +101,9 @@ func (r *reservation) beginPart(c *Call) (state AnswerState) {
 }
 
 // endPart follows endEffect, and updates the checkpoint if the effect is a part.
-func (r *reservation) endPart(c *Call) {
-	p, number := r.asPart(c.Effect, c.EffectID)
-	if p == nil || (c.Mode != Completed && c.Mode != Permanent) {
+func (r *reservation) endPart(c *call.EffectEnd) {
+	p, number := r.asPart(c.Name, c.ID)
+	if p == nil || (c.Outcome != call.Completed && c.Outcome != call.Permanent) {
 		return
 	}
 
@@ -113,8 +112,8 @@ func (r *reservation) endPart(c *Call) {
 	r.Failures = 0
 	r.Crashes = 0
 
-	own := effectName{c.Effect, c.EffectID}
-	if c.Mode == Completed {
+	own := effectName{c.Name, c.ID}
+	if c.Outcome == call.Completed {
 		at := r.effectIndex(own)
 		if r.Effects[at].Tries > 1 {
 			p.Repeated++
@@ -181,8 +180,8 @@ func (r *reservation) isRoutine(act record.Act) bool {
 
 // failIfPartsRemain handles a delivery that reports success although a part is open, rejected or unread. It turns that
 // end into a failure, and returns why. That happens if the handler has not called profiler.Each again.
-func (r *reservation) failIfPartsRemain(end *Call, target shell.Target) error {
-	if end.Mode != Completed || len(r.checkpoints) == 0 {
+func (r *reservation) failIfPartsRemain(end *call.End, target shell.Target) error {
+	if end.Outcome != call.Completed || len(r.checkpoints) == 0 {
 		return nil
 	}
 	name := r.UnfinishedEach()
@@ -192,7 +191,7 @@ func (r *reservation) failIfPartsRemain(end *Call, target shell.Target) error {
 
 	err := target.Errorf("an earlier delivery has left parts of %q, and the handler has not called profiler.Each "+
 		"with that name again; let it do so, or end the message with %s", name, shell.Interlok("messages cancel ID"))
-	end.Mode = Failed
+	end.Outcome = call.Failed
 	end.Error = err.Error()
 	return err
 }

@@ -3,6 +3,7 @@ package ledger_test
 import (
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
 )
@@ -11,14 +12,13 @@ func TestCancelStoresThePartsThatEndedSinceTheLastWrite(t *testing.T) {
 	cluster := new(memory.Cluster)
 	l := ledger.New(cluster.Promote(false))
 	session := l.NewSession()
-	for _, c := range []ledger.Call{
-		{Op: ledger.OpBegin, Workflow: "files", Message: "f", Interrupt: func(error) {}},
-		{Op: ledger.OpEach, Effect: "post"},
-		{Op: ledger.OpEffect, Effect: "post", EffectID: "1", Digest: 3},
-		{Op: ledger.OpEffect, Effect: "post", EffectID: "2", Digest: 5},
-		{Op: ledger.OpEffectEnd, Effect: "post", EffectID: "1", Mode: ledger.Completed},
+	for _, c := range []call.Call{
+		&call.Begin{Workflow: "files", Message: "f", Interrupt: func(error) {}},
+		&call.Each{Name: "post"},
+		&call.Effect{Name: "post", ID: "1", Digest: 3},
+		&call.Effect{Name: "post", ID: "2", Digest: 5},
+		&call.EffectEnd{Name: "post", ID: "1", Outcome: call.Completed},
 	} {
-		c.Delivery = 1
 		if _, err := session.Call(c); err != nil {
 			t.Fatal(err)
 		}

@@ -1,17 +1,14 @@
 package ledger
 
 import (
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
-// OpExhausted reports that a source has made its last delivery of a message, and that this delivery could not begin. A
-// planned stop accepts this call, because a refusal by that stop is the usual cause.
-const OpExhausted Op = "exhausted"
-
-// noteExhausted carries out OpExhausted. It marks the record with Loose.Exhausted, so that the status names the
+// noteExhausted carries out call.Exhausted. It marks the record with Loose.Exhausted, so that the status names the
 // message, unless that has ended or another delivery is processing it.
-func (l *Ledger) noteExhausted(c *Call) (Answer, error) {
+func (l *Ledger) noteExhausted(c *call.Exhausted) (Answer, error) {
 	l.store.Lock()
 	defer l.store.Unlock()
 
@@ -26,7 +23,7 @@ func (l *Ledger) noteExhausted(c *Call) (Answer, error) {
 	}
 
 	// Treat the call like the start of a delivery, to find out whether the message has ended.
-	begin := Call{Op: OpBegin, Mode: Repeats, Workflow: c.Workflow, Message: c.Message}
+	begin := call.Begin{Source: record.Repeats, Workflow: c.Workflow, Message: c.Message}
 	l.loadFromArchive(&r, &begin)
 	if _, hasEnded := refusalAtBegin(&r, &begin, term); hasEnded {
 		return Answer{}, nil

@@ -2,13 +2,14 @@ package ledger
 
 import (
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // This file decides whether a delivery repeats the request of a record, or reuses its id for other content.
 
 // belongsToOtherRequest reports whether the delivery that begins with c reuses the id of a record for other content.
-func belongsToOtherRequest(r *record.Record, c *Call) bool {
+func belongsToOtherRequest(r *record.Record, c *call.Begin) bool {
 	return isBound(r) && delivery.Differ(r.Fingerprint, c.Fingerprint)
 }
 

@@ -3,40 +3,42 @@ package ledger_test
 import (
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // beginRequest returns the call that begins the request o-17 with this fingerprint.
-func beginRequest(fingerprint string) ledger.Call {
-	begin := ledger.Call{Op: ledger.OpBegin, Mode: ledger.Repeats, Workflow: "orders", Message: "o-17"}
+func beginRequest(fingerprint string) call.Call {
+	begin := &call.Begin{Source: record.Repeats, Workflow: "orders", Message: "o-17"}
 	begin.Fingerprint = fingerprint
 	return begin
 }
 
 func TestBegunWorkBindsARequestToItsContent(t *testing.T) {
-	fail := ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed}
-	inner := ledger.Call{Op: ledger.OpInner}
+	fail := &call.End{Outcome: call.Failed}
+	inner := &call.Inner{}
 
 	for name, c := range map[string]struct {
-		calls []ledger.Call
+		calls []call.Call
 		want  ledger.AnswerState
 	}{
-		"no work":           {[]ledger.Call{fail}, ""},
-		"an effect":         {[]ledger.Call{{Op: ledger.OpEffect, Effect: "ship"}, fail}, ledger.Differs},
-		"an inner delivery": {[]ledger.Call{inner, fail}, ledger.Differs},
-		"a crash in the inner delivery's effect": {[]ledger.Call{
+		"no work":           {[]call.Call{fail}, ""},
+		"an effect":         {[]call.Call{&call.Effect{Name: "ship"}, fail}, ledger.Differs},
+		"an inner delivery": {[]call.Call{inner, fail}, ledger.Differs},
+		"a crash in the inner delivery's effect": {[]call.Call{
 			inner,
-			{Op: ledger.OpBegin, Delivery: 1, Workflow: "parcels", Message: "o-17/0"},
-			{Op: ledger.OpEffect, Delivery: 1, Effect: "ship"},
+			&call.Begin{Delivery: 1, Workflow: "parcels", Message: "o-17/0"},
+			&call.Effect{Delivery: 1, Name: "ship"},
 		}, ledger.Differs},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var cluster memory.Cluster
 			s := ledger.New(cluster.Promote(false)).NewSession()
 			defer s.Close()
-			for _, call := range append([]ledger.Call{beginRequest("ab")}, c.calls...) {
-				if _, err := s.Call(call); err != nil {
+			for _, sent := range append([]call.Call{beginRequest("ab")}, c.calls...) {
+				if _, err := s.Call(sent); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
@@ -15,27 +16,22 @@ func describeInner(m record.Inner) string {
 	return fmt.Sprintf("%.200q of the workflow %.64q", m.ID, m.Workflow)
 }
 
-// OpInner reports an inner delivery, which is a call of Deliver inside the handler of another message. Call.Delivery
-// identifies the outer delivery. Call.Mode is empty when the inner delivery begins, and otherwise says how it has
-// ended. After a failure, Call.Workflow and Call.Message name the inner message. If that is unfinished, the answer has
-// one of these states:
+// noteInner carries out call.Inner. If the inner message has failed and is unfinished, the answer has one of these
+// states:
 //
 //   - AnswerCompleted: its handler has succeeded, and it is only kept for an inner message of its own.
 //   - AnswerPermanent: it lacks a result or has an incomplete part, so the outer handler may begin nothing further.
 //   - AnswerFailed: any other case.
-const OpInner Op = "inner"
-
-// noteInner carries out OpInner.
-func (l *Ledger) noteInner(r *reservation, c *Call) (a Answer, _ error) {
+func (l *Ledger) noteInner(r *reservation, c *call.Inner) (a Answer, _ error) {
 	isFirst := r.markInner()
-	if c.Mode == Failed || c.Mode == Permanent {
-		a.State = l.noteUnfinished(r, record.Inner{Workflow: c.Workflow, ID: c.Message}, c.Mode)
+	if c.Outcome == call.Failed || c.Outcome == call.Permanent {
+		a.State = l.noteUnfinished(r, record.Inner{Workflow: c.Workflow, ID: c.Message}, c.Outcome)
 	}
 	if a.State == AnswerPermanent {
 		return a, l.save(r)
 	}
 
-	if c.Mode == Completed {
+	if c.Outcome == call.Completed {
 		r.Advanced = time.Now().UnixMilli()
 	} else if !isFirst {
 		return a, nil
@@ -52,7 +48,7 @@ func (l *Ledger) noteInner(r *reservation, c *Call) (a Answer, _ error) {
 }
 
 // concludeInner keeps, at the end of a delivery, only the notes on inner deliveries that an operator can still need.
-func (r *reservation) concludeInner(end *Call) {
+func (r *reservation) concludeInner(end *call.End) {
 	if r.Stage().IsFinal() || r.IsSetAside() {
 		r.FailedInner = r.failedInner
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
@@ -20,20 +21,19 @@ func (l *Ledger) isUnfinished(inner record.Inner) bool {
 		return true
 	}
 
-	l.loadFromArchive(&r, &Call{Workflow: inner.Workflow, Message: inner.ID})
+	l.loadFromArchive(&r, &call.Begin{Workflow: inner.Workflow, Message: inner.ID})
 	isResumed := r.Stage().IsInFlight() && l.hasResumer(&r)
 	hasEnded := r.Stage() != record.StageNew && !r.Stage().IsPending()
 	return !hasEnded && !isResumed && !l.Holds(r.Key)
 }
 
-// noteUnfinished considers an inner delivery that has failed with this mode, and returns the state for the answer to
-// OpInner.
+// noteUnfinished considers an inner delivery that has failed with this outcome, and returns the state for the answer.
 //
 // The outer handler takes a permanent error for work that has not happened, and may undo its own or use a fallback. So
 // it must not act on that of a message which is set aside although its work has happened.
-func (l *Ledger) noteUnfinished(r *reservation, inner record.Inner, mode Mode) AnswerState {
+func (l *Ledger) noteUnfinished(r *reservation, inner record.Inner, outcome call.Outcome) AnswerState {
 	state := AnswerFailed
-	if mode == Permanent {
+	if outcome == call.Permanent {
 		r.failedInner = inner
 		stored, err := l.find(inner.Workflow, inner.ID)
 		if err != nil || !stored.IsSetAside() {
@@ -61,7 +61,7 @@ func (l *Ledger) noteUnfinished(r *reservation, inner record.Inner, mode Mode) A
 
 // noteIncompleteEffect follows the end of an effect. If that has completed without an inner message, the record gets
 // the name of such a message, because a later delivery skips the effect.
-func (r *reservation) noteIncompleteEffect(end *Call) {
+func (r *reservation) noteIncompleteEffect(end *call.EffectEnd) {
 	if end.Incomplete && len(r.unfinishedInner) > 0 {
 		r.FailedInner = r.unfinishedInner[len(r.unfinishedInner)-1]
 	}
@@ -70,10 +70,10 @@ func (r *reservation) noteIncompleteEffect(end *Call) {
 // missingInner returns an inner message for which the outer one has to be kept at this end. Its name is empty if only
 // release 0.13.0 or an earlier attempt knew it. A permanent error counts like a success if the message has parts, or if
 // it stems from a part that has gone on without an inner message.
-func (l *Ledger) missingInner(r *reservation, end *Call) (_ record.Inner, isMissing bool) {
+func (l *Ledger) missingInner(r *reservation, end *call.End) (_ record.Inner, isMissing bool) {
 	hasIncompletePart := codec.NamesIncompletePart(end.Error)
 	hasParts := r.HasCheckpoint() || hasIncompletePart
-	if end.Mode == Failed || (end.Mode == Permanent && !hasParts) {
+	if end.Outcome == call.Failed || (end.Outcome == call.Permanent && !hasParts) {
 		return record.Inner{}, false
 	}
 
@@ -96,10 +96,10 @@ func (l *Ledger) missingInner(r *reservation, end *Call) (_ record.Inner, isMiss
 
 // keepForInner sets the message aside for a missing inner one, and adapts the end and its answer. The caller of a
 // request still gets the handler's response, because an error would make it place its order again.
-func (r *reservation) keepForInner(missing record.Inner, end *Call, a *Answer) {
+func (r *reservation) keepForInner(missing record.Inner, end *call.End, a *Answer) {
 	r.MoveTo(record.StageKept, record.OnMissingInner)
 	r.failedInner = missing
-	r.Reply = storableReply(end.Reply)
+	r.Reply = end.Reply.Storable()
 
 	reason := record.MissingInner
 	if end.Error == "" {
@@ -113,7 +113,7 @@ func (r *reservation) keepForInner(missing record.Inner, end *Call, a *Answer) {
 	end.Error = codec.Word(reason, details)
 
 	a.SetAside = true
-	if end.Mode == Completed && r.Origin() != record.FromRequest {
+	if end.Outcome == call.Completed && r.Origin() != record.FromRequest {
 		a.State = AnswerPermanent
 		a.Error = end.Error
 	}

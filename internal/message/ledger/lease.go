@@ -6,10 +6,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
-// OpLease is like an OpRenew for all deliveries of the session. Its answer also says how long a planned stop may last.
-const OpLease Op = "lease"
-
-// describeLease carries out OpLease. A delivery that the answer excludes learns the reason from its own OpRenew.
+// describeLease carries out call.Lease. A delivery that the answer excludes learns the reason from its own call.Renew.
 func (s *Session) describeLease() (Answer, error) {
 	l := s.ledger
 	l.store.Lock()

@@ -6,7 +6,7 @@
 //
 // Start reading at stage.go, which has the life of a message, and at [Session.Apply]. testdata/rules states each rule
 // with an example. An embedded program calls its session directly, and any other sends the calls as lines of the stream
-// of steps (line.go, remote.go).
+// of steps (remote.go).
 package ledger
 
 import (
@@ -97,18 +97,14 @@ type Ledger struct {
 
 	// The lock of the store guards the fields below, the sessions and the reservations.
 	cluster      string
-	target       shell.Target             // the cluster on which the commands in errors act
-	reservations map[string]*reservation  // the deliveries in progress, by the key of their record
-	resumers     map[string]int           // how many sessions run Resume for each workflow
-	stopping     bool                     // whether a planned stop has begun
-	unsaved      []delayedSave            // the changes that saveSoon has delayed, the oldest first
-	isSaveTimed  bool                     // whether a timer will call saveDue
-	room         room                     // the bodies of replies and the failed records that may be dropped first
-	sources      map[sourceKey]Source     // the latest report of each consumer of a broker
-	invalidIDs   map[string]InvalidID     // the last id that Deliver has rejected, by workflow
-	mistakes     map[mistakeKey][]Mistake // the latest mistakes that the program has reported
-	endedUnseen  map[string]uint64        // by key, the term in which Resume has ended an unseen message
-	laps         map[lapKey]lap           // the latest lap of each message that circles
+	target       shell.Target            // the cluster on which the commands in errors act
+	reservations map[string]*reservation // the deliveries in progress, by the key of their record
+	resumers     map[string]int          // how many sessions run Resume for each workflow
+	stopping     bool                    // whether a planned stop has begun
+	unsaved      []delayedSave           // the changes that saveSoon has delayed, the oldest first
+	isSaveTimed  bool                    // whether a timer will call saveDue
+	room         room                    // the bodies of replies and the failed records that may be dropped first
+	endedUnseen  map[string]uint64       // by key, the term in which Resume has ended an unseen message
 	// unwrittenReports counts the new reported messages that wait for the timer of saveSoon.
 	unwrittenReports int
 
@@ -118,7 +114,7 @@ type Ledger struct {
 	grace     time.Duration
 	// commandSignalledBy is the time by which the supervised command will have received the planned stop's signal.
 	commandSignalledBy time.Time
-	// unrecordedWork counts the calls of OpWork that have not ended, such as requests without an idempotency key. The
+	// unrecordedWork counts the calls of call.Work that have not ended, such as requests without an idempotency key. The
 	// stop waits for them until awaitWorkUntil.
 	unrecordedWork int
 	awaitWorkUntil time.Time

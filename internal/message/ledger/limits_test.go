@@ -2,12 +2,12 @@ package ledger_test
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
 )
@@ -19,8 +19,8 @@ func TestReplyOfExactly80KiBKeepsItsBody(t *testing.T) {
 		s := ledger.New(cluster.Promote(false)).NewSession()
 		reply := delivery.Reply{Head: head, Body: make([]byte, size-len(head))}
 
-		must(s.Call(ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: "o-17", Fingerprint: "f"}))
-		must(s.Call(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Completed, Reply: reply}))
+		must(s.Call(&call.Begin{Workflow: "orders", Message: "o-17", Fingerprint: "f"}))
+		must(s.Call(&call.End{Outcome: call.Completed, Reply: reply}))
 
 		if hasBody := len(cluster.Records()[0].Reply.Body) > 0; hasBody != wantBody {
 			t.Errorf("a reply of %d bytes keeps its body = %v, want %v", size, hasBody, wantBody)
@@ -28,50 +28,14 @@ func TestReplyOfExactly80KiBKeepsItsBody(t *testing.T) {
 	}
 }
 
-func TestExactly4096ConsumersMayReport(t *testing.T) {
-	l := ledger.New(new(memory.Cluster).Promote(false))
-	s := l.NewSession()
-	report := func(consumer uint64) error {
-		_, err := s.Call(ledger.Call{Op: ledger.OpSource, Mode: ledger.Reading, Delivery: consumer, Workflow: "orders"})
-		return err
-	}
-
-	for consumer := range uint64(4096) {
-		if err := report(consumer); err != nil {
-			t.Fatalf("error for the consumer %d = %v, want nil", consumer, err)
-		}
-	}
-
-	if err := report(4096); err == nil {
-		t.Error("a further consumer may report, want an error")
-	}
-	if err := report(0); err != nil {
-		t.Errorf("error for the next report of a known consumer = %v, want nil", err)
-	}
-}
-
-func TestExactly500BytesOfASourcesErrorAreKept(t *testing.T) {
-	for size, wantWhole := range map[int]bool{500: true, 501: false} {
-		l := ledger.New(new(memory.Cluster).Promote(false))
-		text := strings.Repeat("x", size)
-
-		report := ledger.Call{Op: ledger.OpSource, Mode: ledger.Reading, Workflow: "orders", Error: text}
-		must(l.NewSession().Call(report))
-
-		if got := l.Sources()[0].Error; (got == text) != wantWhole {
-			t.Errorf("%d of %d bytes are kept, want all = %v", len(got), size, wantWhole)
-		}
-	}
-}
-
 // withFailedMessages returns a session in which messages with ids of the given size have failed beside Resume.
 func withFailedMessages(count, idSize int) *ledger.Session {
 	s := ledger.New(new(memory.Cluster).Promote(false)).NewSession()
-	must(s.Call(ledger.Call{Op: ledger.OpDue, Workflow: "orders"}))
+	must(s.Call(&call.Due{Workflow: "orders"}))
 
 	for i := range count {
-		must(s.Call(ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: fmt.Sprintf("%0*d", idSize, i)}))
-		must(s.Call(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed, Error: "the carrier is closed"}))
+		must(s.Call(&call.Begin{Workflow: "orders", Message: fmt.Sprintf("%0*d", idSize, i)}))
+		must(s.Call(&call.End{Outcome: call.Failed, Error: "the carrier is closed"}))
 	}
 	return s
 }
@@ -82,7 +46,7 @@ func TestDueMessagesFillExactly256KiB(t *testing.T) {
 		s := withFailedMessages(2049, 128-len(`{"id":""},`))
 		time.Sleep(time.Hour)
 
-		if due := must(s.Call(ledger.Call{Op: ledger.OpDue, Workflow: "orders"})).Due; len(due) != 2048 {
+		if due := must(s.Call(&call.Due{Workflow: "orders"})).Due; len(due) != 2048 {
 			t.Errorf("%d of 2,049 messages are listed, want 2,048", len(due))
 		}
 	})
@@ -92,7 +56,7 @@ func TestReportedMessagesEndWithTheFirstBeyond256KiB(t *testing.T) {
 	// Each entry takes 128 bytes, so 2,048 of them fit.
 	s := withFailedMessages(2050, 128-len(`"",`))
 
-	if ids := must(s.Call(ledger.Call{Op: ledger.OpReported, Workflow: "orders"})).Reported; len(ids) != 2049 {
+	if ids := must(s.Call(&call.Reported{Workflow: "orders"})).Reported; len(ids) != 2049 {
 		t.Errorf("%d of 2,050 messages are listed, want 2,049", len(ids))
 	}
 }

@@ -3,19 +3,23 @@ package ledger
 import (
 	"cmp"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // A message has a loose end if it is no longer in flight, but may be half done. This file decides that at its end.
 
-// loose returns why the message may be half done, according to an OpEnd. If the call has several reasons, it returns
-// the most important one.
-func (c *Call) loose() record.Loose {
-	return cmp.Or(record.Loose{Exhausted: c.Exhausted}, record.Loose{Effect: c.Unread}, record.Loose{Incomplete: c.Incomplete})
+// looseOf returns why the message may be half done, according to its program. Of several reasons, it returns the most
+// important one.
+func looseOf(end *call.End) record.Loose {
+	return cmp.Or(
+		record.Loose{Exhausted: end.Exhausted},
+		record.Loose{Effect: end.Unread},
+		record.Loose{Incomplete: end.Incomplete})
 }
 
 // looseAtEnd returns why the message may be half done after the end of this delivery, or the zero Loose.
-func (r *reservation) looseAtEnd(end *Call) record.Loose {
+func (r *reservation) looseAtEnd(end *call.End) record.Loose {
 	switch {
 	case r.IsSetAside(): // the status reports it anyway
 		return record.Loose{}
@@ -30,7 +34,7 @@ func (r *reservation) looseAtEnd(end *Call) record.Loose {
 	case r.Stage().IsFinal() && r.FailedLastEffect() != "":
 		return record.Loose{Effect: r.FailedLastEffect()}
 	case r.HasIncompleteEffect():
-		return cmp.Or(end.loose(), record.Loose{Incomplete: true})
+		return cmp.Or(looseOf(end), record.Loose{Incomplete: true})
 	}
-	return cmp.Or(end.loose(), record.Loose{Effect: r.FirstUnknown().Name})
+	return cmp.Or(looseOf(end), record.Loose{Effect: r.FirstUnknown().Name})
 }

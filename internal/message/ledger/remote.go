@@ -8,10 +8,11 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
-// Remote is the [Caller] of a program whose instance is another process. It serves one delivery or one OpDue, and sends
+// Remote connects a program with the ledger in another process. It serves at most one delivery, and sends
 // the calls over the program's stream of steps, which is the session. The instance permits a delivery to work only for
 // the rest of the master's lease, and Remote keeps renewing that permission.
 type Remote struct {
@@ -19,7 +20,7 @@ type Remote struct {
 	began  time.Time
 	until  atomic.Int64 // when the permission expires, counted from began
 
-	// number and interrupt are Call.Delivery and Call.Interrupt of the delivery that has begun.
+	// number and interrupt are those of the delivery that has begun.
 	number    uint64
 	interrupt func(why error)
 
@@ -36,36 +37,59 @@ func Dial(socket string) (*Remote, error) {
 	return &Remote{stream: calls, began: time.Now()}, nil
 }
 
-// Call sends a call to the instance, and waits for the answer. After an OpBegin that is accepted, it keeps renewing the
-// delivery's permission until the OpEnd.
-func (r *Remote) Call(c Call) (a Answer, err error) {
-	if c.Op == OpEnd {
+// Call sends a call to the instance, and waits for the answer. After a message has begun, it keeps renewing its
+// permission until the call.End.
+func (r *Remote) Call(c call.Call) (a Answer, err error) {
+	if end, isEnd := c.(*call.End); isEnd {
 		r.stopRenewing()
+
+		sent := *end
+		sent.Reply = end.Reply.Storable() // A line has a limit too.
+		c = &sent
 	}
 
-	a, err = r.exchange(&c)
-	grantsPermission := c.Op == OpBegin || c.Op == OpEffect || c.Op == OpPublish
-	if err != nil || a.State != "" || !grantsPermission {
+	a, err = r.exchange(c)
+	if err != nil || a.State != "" {
 		return a, err
 	}
 
-	if time.Until(r.Until()) < a.Left/2 { // the commit was slow, and its time counts against the permission
-		_, _ = r.exchange(&Call{Op: OpRenew, Delivery: c.Delivery}) // after an error the permission expires
-	}
-	if c.Op == OpBegin {
-		a.Until = r.Until
-		r.number = c.Delivery
-		r.interrupt = c.Interrupt
-		r.keepRenewing()
+	switch c := c.(type) {
+	case *call.Begin:
+		r.begin(&a, c.Delivery, c.Interrupt)
+	case *call.BeginReport:
+		r.begin(&a, c.Delivery, c.Interrupt)
+	case *call.Effect:
+		r.renewIfUsedUp(&a, c.Delivery)
+	case *call.Publish:
+		r.renewIfUsedUp(&a, c.Delivery)
 	}
 	return a, nil
 }
 
-// Post implements [Caller].
-func (r *Remote) Post(c Call) {
-	endsWork := c.Op == OpEffectEnd || c.Op == OpPublishEnd || c.Op == OpWorkEnd
-	isImportant := endsWork || c.Op == OpInvalid
-	r.stream.Post(c.AppendLine, isImportant)
+// begin makes r serve the delivery that the answer has permitted.
+func (r *Remote) begin(a *Answer, number uint64, interrupt func(why error)) {
+	r.renewIfUsedUp(a, number)
+	a.Until = r.Until
+	r.number = number
+	r.interrupt = interrupt
+	r.keepRenewing()
+}
+
+// renewIfUsedUp renews the permission of an answer if its commit was slow, because that time counts against it.
+func (r *Remote) renewIfUsedUp(a *Answer, number uint64) {
+	if time.Until(r.Until()) < a.Left/2 {
+		_, _ = r.exchange(&call.Renew{Delivery: number}) // after an error the permission expires
+	}
+}
+
+// Post is [Caller.Post].
+func (r *Remote) Post(c call.Call) {
+	isImportant := false
+	switch c.(type) {
+	case *call.EffectEnd, *call.PublishEnd, *call.WorkEnd, *call.InvalidID:
+		isImportant = true
+	}
+	r.stream.Post(func(b []byte) []byte { return call.Append(b, c) }, isImportant)
 }
 
 // Until returns the time at which the delivery has to stop working, unless the instance renews its permission.
@@ -73,9 +97,12 @@ func (r *Remote) Until() time.Time { return r.began.Add(time.Duration(r.until.Lo
 
 // exchange sends a call, and waits for the answer. The answer says for how much longer the delivery may work, and
 // exchange extends r.until accordingly, counted from when the call was sent.
-func (r *Remote) exchange(c *Call) (a Answer, _ error) {
+func (r *Remote) exchange(c call.Call) (a Answer, _ error) {
+	_, isEffect := c.(*call.Effect)
+	_, isPublish := c.(*call.Publish)
+
 	sent := time.Now()
-	left, rest, err := r.stream.Request(c.AppendLine, c.Op == OpEffect || c.Op == OpPublish)
+	left, rest, err := r.stream.Request(func(b []byte) []byte { return call.Append(b, c) }, isEffect || isPublish)
 	if err != nil {
 		return a, err
 	}
@@ -89,7 +116,7 @@ func (r *Remote) exchange(c *Call) (a Answer, _ error) {
 	}
 
 	a.Left = left
-	if left > 0 && c.Op != OpLease { // the answer to OpLease may exclude this delivery
+	if _, isLease := c.(*call.Lease); left > 0 && !isLease { // The shared lease may exclude this delivery
 		r.extend(sent.Add(left))
 	}
 	return a, nil
@@ -130,7 +157,7 @@ func (r *Remote) keepRenewing() {
 
 // renew renews the permission of this delivery alone, and interrupts the delivery if the instance refuses that.
 func (r *Remote) renew() {
-	a, err := r.exchange(&Call{Op: OpRenew, Delivery: r.number})
+	a, err := r.exchange(&call.Renew{Delivery: r.number})
 	if a.State == Cancelled {
 		err = delivery.ErrCancelled
 	}

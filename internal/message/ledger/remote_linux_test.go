@@ -38,10 +38,10 @@ func dialScript(t *testing.T, script ...string) *ledger.Remote {
 
 		for _, step := range script {
 			line, _ := in.ReadString('\n')
-			tag, call, _ := strings.Cut(line, "\td\t")
+			tag, text, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
 			op, answer, _ := strings.Cut(step, " ")
-			if !strings.HasPrefix(call, op+"\t") {
-				t.Errorf("the instance got %q at the step %q", call, step)
+			if !strings.HasPrefix(text+"\t", op+"\t") {
+				t.Errorf("the instance got %q at the step %q", text, step)
 				return
 			}
 			fmt.Fprintf(conn, "%s\t%s\n", tag, strings.Replace(answer, " ", "\t", 1))
@@ -85,8 +85,7 @@ func TestRemoteRenewsUntilTheDeliveryIsInterrupted(t *testing.T) {
 	} {
 		script := append([]string{"begin 0", "renew 1", `lease 1 {"excluded":[7]}`}, last...)
 		s, r := newScene(), dialScript(t, script...)
-		begin := s.callOf(parseCommand("begin"))
-		begin.Delivery = 7
+		begin := s.callOf(parseCommand("begin d=7"))
 		if a, err := r.Call(begin); err != nil || a.Until == nil {
 			t.Fatalf("got %+v, %v", a, err)
 		}
@@ -100,8 +99,7 @@ func TestRemoteSharesTheLeaseUntilItIsExcluded(t *testing.T) {
 	s := newScene()
 	r := dialScript(t,
 		"begin 60000", "lease 7200000", `lease 72000000 {"excluded":[7]}`, `renew 0 {"state":"cancelled"}`)
-	begin := s.callOf(parseCommand("begin"))
-	begin.Delivery = 7
+	begin := s.callOf(parseCommand("begin d=7"))
 	must(r.Call(begin))
 
 	if got := <-s.interrupts; !matches(got, "ErrCancelled") {

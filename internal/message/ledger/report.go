@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
@@ -18,7 +19,7 @@ import (
 
 var (
 	errIDOfRun   = errors.New("the id belongs to a run of a durable workflow; give the message another id")
-	errBadReport = fmt.Errorf("an id and a name need between 1 and %d bytes", MaxReported)
+	errBadReport = fmt.Errorf("an id and a name need between 1 and %d bytes", call.MaxReported)
 )
 
 const (
@@ -27,6 +28,13 @@ const (
 	// maxReportedError is how many bytes of an error's text are stored.
 	maxReportedError = 8 << 10
 )
+
+// Replicated is a [Store] that has copies on other machines.
+type Replicated interface {
+	// CommitOnSlave is like Commit, and returns its error as uncommitted. It returns unreplicated if the writes are
+	// committed only because a master without a quorum may work alone.
+	CommitOnSlave() (uncommitted, unreplicated error)
+}
 
 // Limited is a [Store] that can tell in advance whether a record fits.
 type Limited interface {
@@ -61,13 +69,13 @@ type reporting struct {
 func (l *Ledger) SetStopCheck(isStopping func() bool) { l.stopsWorkload = isStopping }
 
 // beginReport reserves a reported message, or returns why its workflow must not run.
-func (s *Session) beginReport(c *Call) (Answer, error) {
+func (s *Session) beginReport(c *call.BeginReport) (Answer, error) {
 	l := s.ledger
 	l.store.Lock()
 	defer l.store.Unlock()
 
 	term := l.term.Load()
-	a := Answer{Left: l.leaseLeft(term), isReport: true}
+	a := Answer{Left: l.leaseLeft(term), isReport: true, delivery: c.Delivery}
 	own := s.open[c.Delivery]
 	switch {
 	case a.Left == 0:
@@ -79,15 +87,15 @@ func (s *Session) beginReport(c *Call) (Answer, error) {
 	}
 
 	held := l.reservations[c.Message]
-	replaces := held != nil && held == own && c.Mode == Again
+	replaces := held != nil && held == own && !c.Once
 	switch {
 	case replaces && held.Stage() == record.StageCancelled:
 		return Answer{State: Cancelled}, nil
-	case !replaces && l.isTaken(c), c.Mode == Once && l.owesUndo(c.Workflow, c.Message):
+	case !replaces && l.isTaken(c), c.Once && l.owesUndo(c.Workflow, c.Message):
 		return Answer{State: Busy}, nil
 	}
 
-	if c.Mode == Once {
+	if c.Once {
 		a.WhyNotRemembered = l.promiseToRemember(c.Workflow, c.Remember, 0)
 		if l.hasCompleted(c) {
 			return Answer{State: AnswerCompleted, term: term, isReport: true}, nil
@@ -126,18 +134,18 @@ func (s *Session) beginReport(c *Call) (Answer, error) {
 	return a, nil
 }
 
-func isValidName(name string) bool { return name != "" && len(name) <= MaxReported }
+func isValidName(name string) bool { return name != "" && len(name) <= call.MaxReported }
 
-// isTaken reports whether a reported workflow is processing the id of an OpBegin, or a delivery of the same workflow.
-func (l *Ledger) isTaken(c *Call) bool {
+// isTaken reports whether a reported workflow is processing the id of a call, or a delivery of the same workflow.
+func (l *Ledger) isTaken(c *call.BeginReport) bool {
 	if held := l.reservations[c.Message]; held != nil && (held.report != nil || held.Workflow == c.Workflow) {
 		return true
 	}
 	return len(l.reservations) > 0 && l.Holds(codec.SecondKey(c.Workflow, c.Message))
 }
 
-// hasCompleted reports whether the workflow of an OpBegin has completed its message, by the store or by the archive.
-func (l *Ledger) hasCompleted(c *Call) bool {
+// hasCompleted reports whether the workflow of a call has completed its message, by the store or by the archive.
+func (l *Ledger) hasCompleted(c *call.BeginReport) bool {
 	r, err := l.find(c.Workflow, c.Message)
 	if codec.IsLikeSecondKey(c.Workflow, c.Message) && r.Stage() == record.StageNew { // Unlike a delivery, it has its id as its key.
 		r = l.load(c.Message)
@@ -149,13 +157,13 @@ func (l *Ledger) hasCompleted(c *Call) bool {
 		return false
 	}
 
-	l.loadFromArchive(&r, c)
+	l.loadFromArchive(&r, &call.Begin{Workflow: c.Workflow, Message: c.Message, Stamp: c.Stamp})
 	return r.Stage() == record.StageDone
 }
 
-// claimID returns the record that the attempt of an OpBegin continues. isNew says that the store has nothing under the
+// claimID returns the record that the attempt of a call continues. isNew says that the store has nothing under the
 // id. The record of another workflow's delivery moves to its [codec.SecondKey].
-func (l *Ledger) claimID(c *Call) (last record.Record, isNew bool, _ error) {
+func (l *Ledger) claimID(c *call.BeginReport) (last record.Record, isNew bool, _ error) {
 	last = l.load(c.Message)
 	switch {
 	case last.Stage() == record.StageNew:
@@ -204,7 +212,7 @@ func (l *Ledger) moveToSecondKey(r *record.Record) error {
 }
 
 // reserveReport begins the attempt that follows the record last, and returns its reservation.
-func reserveReport(last *record.Record, c *Call, term uint64) *reservation {
+func reserveReport(last *record.Record, c *call.BeginReport, term uint64) *reservation {
 	p := &reporting{repeated: last.AllRepeated(), isInherited: last.Stage().IsInFlight()}
 	r := &reservation{report: p, term: term, onInterrupt: c.Interrupt}
 	r.Record = record.Record{Kind: record.Reported, Key: c.Message, Workflow: c.Workflow, Step: c.Workflow, Report: &p.Report}
@@ -230,7 +238,7 @@ func reserveReport(last *record.Record, c *Call, term uint64) *reservation {
 	doneBy := last.CompletedBy()
 	r.DoneBy = record.WithoutName(doneBy, c.Workflow)
 	p.Redone = p.Redone || len(r.DoneBy) < len(doneBy)
-	if c.Mode == Once {
+	if c.Once {
 		p.Once = true
 		r.remember = c.Remember
 	}
@@ -286,37 +294,39 @@ func (l *Ledger) countAsWritten(r *reservation) {
 }
 
 // applyInReport carries out a call of a reported message that is in progress. The caller holds the store's lock.
-func (s *Session) applyInReport(r *reservation, c *Call) (Answer, error) {
+func (s *Session) applyInReport(r *reservation, c call.Call) (Answer, error) {
 	l := s.ledger
-	switch c.Op {
-	case OpRenew:
-		return s.permit(r, c)
-	case OpPublish:
+	switch c := c.(type) {
+	case *call.Renew:
+		return s.renew(r)
+	case *call.Publish:
 		return s.publish(r, c)
-	case OpStep:
-		r.beginRun(run{Step: record.Step{Name: record.Cut(c.Step, MaxReported), Kind: string(c.Mode), Run: c.Run}})
-	case OpStepEnd, OpPublishEnd:
-		l.endRuns(r, c)
-	case OpEnd:
+	case *call.Step:
+		r.beginRun(run{Step: record.Step{Name: record.Cut(c.Name, call.MaxReported), Kind: c.Kind, Run: c.Run}})
+	case *call.StepEnd:
+		l.endRuns(r, c.Run, ending{c.Outcome, c.Error})
+	case *call.PublishEnd:
+		l.endRuns(r, c.Run, ending{c.Outcome, c.Error})
+	case *call.End:
 		return l.endReport(r, c)
 	default:
-		return Answer{}, fmt.Errorf("the operation %.64q does not apply to a reported message", c.Op)
+		return Answer{}, fmt.Errorf("the operation %s does not apply to a reported message", call.Operation(c))
 	}
 
 	l.saveSoon(r)
 	return Answer{}, nil
 }
 
-// endReport carries out OpEnd for a reported message. The answer waits for the commit if the message may have been
+// endReport carries out call.End for a reported message. The answer waits for the commit if the message may have been
 // published, because its source may forget the message then.
-func (l *Ledger) endReport(r *reservation, c *Call) (a Answer, _ error) {
+func (l *Ledger) endReport(r *reservation, c *call.End) (a Answer, _ error) {
 	p := r.report
 	mayBePublished := len(p.past) > 0 || p.Redone || slices.ContainsFunc(p.running, run.isProducer)
 	if p.isUnwritten && c.Took > 0 { // The program may have reported only the end.
 		r.BeganAt = time.Now().Add(-c.Took)
 	}
 
-	if c.Mode == Completed {
+	if c.Outcome == call.Completed {
 		l.completeReport(r)
 	} else {
 		l.failReport(r, c)
@@ -332,7 +342,7 @@ func (l *Ledger) endReport(r *reservation, c *Call) (a Answer, _ error) {
 	if err == nil && p.Stranded {
 		l.index.update(&r.Record, 0)
 	}
-	if !mayBePublished || c.Mode == Interrupted {
+	if !mayBePublished || c.Outcome == call.Interrupted {
 		return a, nil // Without the write, the message is at worst processed again.
 	}
 
@@ -376,15 +386,15 @@ func (l *Ledger) completeReport(r *reservation) {
 
 // failReport notes the error of an attempt, and takes the message out of flight. If the cluster has caused the failure,
 // the message stays in flight, because no source may be left to deliver it again.
-func (l *Ledger) failReport(r *reservation, end *Call) {
+func (l *Ledger) failReport(r *reservation, end *call.End) {
 	p := r.report
 	r.current()
-	r.Failure = failureOf(end)
+	r.Failure = failureOf(end.Error)
 	r.noteAttemptFailed()
 
 	isStopping := l.stopsWorkload != nil && l.stopsWorkload()
 	wasResumeRefused := p.isInherited && p.wasRefused
-	isInterrupted := end.Mode == Interrupted || isStopping || wasResumeRefused
+	isInterrupted := end.Outcome == call.Interrupted || isStopping || wasResumeRefused
 	if r.Stage() == record.StageActive {
 		if isInterrupted {
 			return
@@ -403,11 +413,11 @@ func (l *Ledger) failReport(r *reservation, end *Call) {
 }
 
 // failureOf returns the failure that a call reports.
-func failureOf(end *Call) record.Failure {
-	return codec.FailureOf(cmp.Or(record.Cut(end.Error, maxReportedError), "failed, without a reason given"))
+func failureOf(text string) record.Failure {
+	return codec.FailureOf(cmp.Or(record.Cut(text, maxReportedError), "failed, without a reason given"))
 }
 
-// commitAll carries out OpCommit.
+// commitAll carries out call.Commit.
 func (l *Ledger) commitAll() (Answer, error) {
 	l.store.Lock()
 	defer l.store.Unlock()

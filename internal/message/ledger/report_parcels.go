@@ -3,6 +3,7 @@ package ledger
 import (
 	"slices"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
@@ -63,34 +64,34 @@ func (l *Ledger) findParcel(id string) record.Record {
 
 // beginParcel writes the record of the parcel that a call of the message "of" begins to send, unless it is done. It
 // returns the record that it has replaced, or nil if it has written none.
-func (l *Ledger) beginParcel(of string, call *run) (before *record.Record) {
-	if call.parcel == "" {
+func (l *Ledger) beginParcel(of string, started *run) (before *record.Record) {
+	if started.parcel == "" {
 		return nil
 	}
-	last := l.findParcel(call.parcel)
+	last := l.findParcel(started.parcel)
 	if last.Stage() == record.StageDone || (last.Stage() != record.StageNew && last.Kind != record.Parcel) {
 		return nil
 	}
 
 	r := record.New(record.Parcel, last.Key, "", record.StageActive)
-	r.Step = call.Name
+	r.Step = started.Name
 	r.Attempts = last.Attempts + 1
-	r.Report = &record.Report{PartOf: of, Steps: []record.Step{{Name: call.Name, Kind: record.Producer, Attempt: r.Attempts}}}
+	r.Report = &record.Report{PartOf: of, Steps: []record.Step{{Name: started.Name, Kind: record.Producer, Attempt: r.Attempts}}}
 	l.saveParcel(&r)
 	return &last
 }
 
 // withdrawParcel restores the record of a parcel whose producer has not run. A parcel that had none fails.
-func (l *Ledger) withdrawParcel(of string, call *run) {
-	if call.parcelBefore == nil {
+func (l *Ledger) withdrawParcel(of string, started *run) {
+	if started.parcelBefore == nil {
 		return
 	}
 
-	r := l.findParcel(call.parcel)
+	r := l.findParcel(started.parcel)
 	switch {
 	case !isOpenParcelOf(&r, of):
-	case call.parcelBefore.Stage() != record.StageNew:
-		l.saveParcel(call.parcelBefore)
+	case started.parcelBefore.Stage() != record.StageNew:
+		l.saveParcel(started.parcelBefore)
 	default:
 		r.Report = &record.Report{PartOf: of}
 		l.finishParcel(&r, parcelRefused)
@@ -102,14 +103,14 @@ func isOpenParcelOf(r *record.Record, message string) bool {
 }
 
 // settleParcel gives a parcel the outcome of its producer, even if the parcel's message has ended meanwhile.
-func (l *Ledger) settleParcel(id string, end *Call) {
+func (l *Ledger) settleParcel(id string, end ending) {
 	r := l.findParcel(id)
 	switch {
 	case r.Kind != record.Parcel || !r.Stage().IsPending():
-	case end.Mode == Completed:
+	case end.outcome == call.Completed:
 		l.finishParcel(&r, "")
-	case end.Mode == Failed:
-		l.finishParcel(&r, failureOf(end).Error)
+	case end.outcome == call.Failed:
+		l.finishParcel(&r, failureOf(end.text).Error)
 	}
 }
 

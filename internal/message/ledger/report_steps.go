@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
@@ -22,60 +23,70 @@ type run struct {
 	parcelBefore *record.Record
 }
 
+// ending is the outcome of a step, with the text of its error.
+type ending struct {
+	outcome call.Outcome
+	text    string
+}
+
 func (s run) isProducer() bool { return s.Kind == record.Producer }
 
-// publish carries out OpPublish. The caller holds the store's lock.
-func (s *Session) publish(r *reservation, c *Call) (Answer, error) {
+// publish carries out call.Publish. The caller holds the store's lock.
+func (s *Session) publish(r *reservation, c *call.Publish) (Answer, error) {
 	l := s.ledger
 	p := r.report
-	if !isValidName(c.Step) || len(c.Parcel) > MaxReported {
+	if !isValidName(c.Name) || len(c.Parcel) > call.MaxReported {
 		return Answer{}, errBadReport
 	}
 
-	if c.Mode != Begun {
+	if !c.Begun {
 		p.wasRefused = true
-		if a, err := s.permit(r, &Call{Op: OpRenew}); err != nil || a.State != "" {
+		if a, err := s.renew(r); err != nil || a.State != "" {
 			return a, err
 		}
 	}
 
-	a := Answer{term: r.term, isReport: true, publisher: r, needsSlave: c.Mode == OnSlave}
-	if c.Mode == Begun {
+	a := Answer{term: r.term, isReport: true, needsSlave: c.OnSlave}
+	a.delivery = c.Delivery
+	a.publisher = r
+	a.run = c.Run
+	a.parcel = c.Parcel
+	if c.Begun {
 		a = Answer{}
 	}
 
-	if i := r.indexOfStart(c); i >= 0 {
+	if i := r.indexOfStart(c.Run, c.Parcel); i >= 0 {
 		p.running[i].furtherStarts++
 		p.wasRefused = false
 		a.unsaved = a.publisher
 		return a, nil
 	}
-	if !p.hasRoomFor(c.Step) {
+	if !p.hasRoomFor(c.Name) {
 		return Answer{State: Full}, nil
 	}
 
-	call := run{Step: record.Step{Name: c.Step, Kind: record.Producer, Run: c.Run}, digest: record.Cut(c.Fingerprint, delivery.MaxStamp)}
+	started := run{Step: record.Step{Name: c.Name, Kind: record.Producer, Run: c.Run}, digest: record.Cut(c.Digest, delivery.MaxStamp)}
 	if c.Parcel != r.Key {
-		call.parcel = c.Parcel
+		started.parcel = c.Parcel
 	}
-	if c.Mode == Begun {
-		r.beginRun(call)
+	if c.Begun {
+		r.beginRun(started)
 		l.saveSoon(r)
 		return a, nil
 	}
 
 	isParallel := slices.ContainsFunc(p.running, run.isProducer)
-	if c.Mode != Listed {
-		call.parcelBefore = l.beginParcel(r.Key, &call)
+	if !c.Listed {
+		started.parcelBefore = l.beginParcel(r.Key, &started)
 	}
-	r.beginRun(call)
+	r.beginRun(started)
 
 	// Each write contains the whole record, so parallel producers share one write just before their commit.
 	if isParallel {
 		l.saveSoon(r)
 		a.unsaved = r
 	} else if err := l.save(r); err != nil {
-		l.endRun(r, len(p.running)-1, &Call{Mode: Withdrawn})
+		l.endRun(r, len(p.running)-1, ending{outcome: call.Withdrawn})
 		return Answer{}, err
 	}
 
@@ -83,21 +94,21 @@ func (s *Session) publish(r *reservation, c *Call) (Answer, error) {
 	return a, nil
 }
 
-// indexOfStart returns the index of the running producer that an OpPublish has begun or repeats, or -1.
-func (r *reservation) indexOfStart(c *Call) int {
-	anyParcel := c.Parcel == "" || c.Parcel == r.Key
+// indexOfStart returns the index of the running producer with this Step.Run and this parcel, or -1.
+func (r *reservation) indexOfStart(id, parcel string) int {
+	anyParcel := parcel == "" || parcel == r.Key
 	return slices.IndexFunc(r.report.running, func(open run) bool {
-		hasParcel := anyParcel || open.parcel == c.Parcel
-		return open.Run == c.Run && open.isProducer() && hasParcel
+		hasParcel := anyParcel || open.parcel == parcel
+		return open.Run == id && open.isProducer() && hasParcel
 	})
 }
 
 // withdrawPublish takes back the start of a producer that could not be committed, if its attempt is still in progress.
-func (l *Ledger) withdrawPublish(r *reservation, start *Call) {
+func (l *Ledger) withdrawPublish(r *reservation, id, parcel string) {
 	l.store.Lock()
 	defer l.store.Unlock()
 
-	i := r.indexOfStart(start)
+	i := r.indexOfStart(id, parcel)
 	if l.reservations[r.Key] != r || i < 0 {
 		return
 	}
@@ -106,7 +117,7 @@ func (l *Ledger) withdrawPublish(r *reservation, start *Call) {
 		open.furtherStarts--
 		return
 	}
-	l.endRun(r, i, &Call{Mode: Withdrawn})
+	l.endRun(r, i, ending{outcome: call.Withdrawn})
 	_ = l.save(r) // The program gets the error of the commit.
 }
 
@@ -141,32 +152,32 @@ func (r *reservation) beginRun(s run) {
 // isRepeat reports whether a call that begins may publish something a second time. The calls of one attempt publish
 // different things, unless one has failed. A call with a parcel repeats only the same parcel, unless the message lists
 // none, because it is then unknown what earlier calls have published.
-func (r *reservation) isRepeat(call *run) bool {
+func (r *reservation) isRepeat(started *run) bool {
 	p := r.report
 	if r.Diverged || p.Redone {
 		return true
 	}
 
-	ranBefore := func(s record.Step) bool { return s.Name == call.Name && s.Attempt < call.Attempt }
-	hasFailed := func(s record.Step) bool { return s.Name == call.Name && s.Outcome == record.Failed }
+	ranBefore := func(s record.Step) bool { return s.Name == started.Name && s.Attempt < started.Attempt }
+	hasFailed := func(s record.Step) bool { return s.Name == started.Name && s.Outcome == record.Failed }
 	hasParcel := func(open run) bool { return open.parcel != "" }
-	if call.parcel == "" || (len(p.sent) == 0 && !slices.ContainsFunc(p.running, hasParcel)) {
+	if started.parcel == "" || (len(p.sent) == 0 && !slices.ContainsFunc(p.running, hasParcel)) {
 		return slices.ContainsFunc(p.past, ranBefore) || slices.ContainsFunc(p.past, hasFailed)
 	}
 
 	// The record does not say which producer has sent which parcel, so each earlier one may have sent all.
-	if slices.Contains(p.sent, parcel{id: call.parcel}) && slices.ContainsFunc(p.past, ranBefore) {
+	if slices.Contains(p.sent, parcel{id: started.parcel}) && slices.ContainsFunc(p.past, ranBefore) {
 		return true
 	}
-	sendsIt := func(open run) bool { return open.parcel == call.parcel && open.Name == call.Name }
-	return slices.Contains(p.sent, parcel{call.parcel, call.Name}) || slices.ContainsFunc(p.running, sendsIt)
+	sendsIt := func(open run) bool { return open.parcel == started.parcel && open.Name == started.Name }
+	return slices.Contains(p.sent, parcel{started.parcel, started.Name}) || slices.ContainsFunc(p.running, sendsIt)
 }
 
-// endRuns carries out OpStepEnd or OpPublishEnd. A producer may have begun several parcels under one Call.Run.
-func (l *Ledger) endRuns(r *reservation, c *Call) {
+// endRuns ends the step with this Step.Run. A producer may have begun several parcels under it.
+func (l *Ledger) endRuns(r *reservation, id string, end ending) {
 	for i := 0; i < len(r.report.running); {
-		if r.report.running[i].Run == c.Run {
-			l.endRun(r, i, c)
+		if r.report.running[i].Run == id {
+			l.endRun(r, i, end)
 		} else {
 			i++
 		}
@@ -175,52 +186,51 @@ func (l *Ledger) endRuns(r *reservation, c *Call) {
 
 // endRun records the end of the running step with the index i. A producer stays listed with its outcome, unless it is
 // withdrawn.
-func (l *Ledger) endRun(r *reservation, i int, c *Call) {
+func (l *Ledger) endRun(r *reservation, i int, end ending) {
 	p := r.report
 	ended := p.running[i]
-	r.noteRunEnd(&ended, c)
+	r.noteRunEnd(&ended, end)
 	p.running = slices.Delete(p.running, i, i+1)
 
 	switch {
 	case !ended.isProducer():
 		return
-	case c.Mode == Withdrawn:
+	case end.outcome == call.Withdrawn:
 		p.wasRefused = true
 		l.withdrawParcel(r.Key, &ended)
 		return
-	case c.Mode == Completed && ended.digest != "":
+	case end.outcome == call.Completed && ended.digest != "":
 		p.Digests = record.WithName(p.Digests, ended.digest, record.MaxListed)
 	}
 
-	outcome := record.Outcome(c.Mode)
-	p.past = append(p.past, record.Step{Name: ended.Name, Kind: record.Producer, Outcome: outcome, Attempt: ended.Attempt})
+	p.past = append(p.past, record.Step{Name: ended.Name, Kind: record.Producer, Outcome: end.outcome, Attempt: ended.Attempt})
 	p.past = record.TrimCalls(p.past, false)
 	p.repeated = ended.addIfRepeat(p.repeated)
 	if ended.parcel != "" {
 		p.noteSent(parcel{ended.parcel, ended.Name})
 	}
 	if ended.parcelBefore != nil {
-		l.settleParcel(ended.parcel, c)
+		l.settleParcel(ended.parcel, end)
 	}
 }
 
 // noteRunEnd stores the outcome of a step in the message's history, while the step is still listed as running. Only a
 // producer or a failure stays there.
-func (r *reservation) noteRunEnd(s *run, end *Call) {
-	outcome := end.Mode
-	if outcome == Completed { // Its earlier failures are not the cause of a later one.
+func (r *reservation) noteRunEnd(s *run, end ending) {
+	outcome := end.outcome
+	if outcome == call.Completed { // Its earlier failures are not the cause of a later one.
 		r.failures = slices.DeleteFunc(r.failures, func(f stepFailure) bool { return f.step == s.Name })
 	}
-	if outcome == Completed && !s.isProducer() {
-		outcome = Withdrawn
+	if outcome == call.Completed && !s.isProducer() {
+		outcome = call.Withdrawn
 	}
 
-	if outcome == Failed {
+	if outcome == call.Failed {
 		r.current() // A first attempt has no history so far, and infers it from the record.
-		r.Failure = failureOf(end)
+		r.Failure = failureOf(end.text)
 		r.noteFailure(s.Name, r.Error)
 	}
-	r.noteEnd(record.Act{Name: s.Name, IsStep: true}, outcome, end.Error)
+	r.noteEnd(record.Act{Name: s.Name, IsStep: true}, outcome, end.text)
 }
 
 // addIfRepeat returns names with the step's producer, if the step is a repeat.

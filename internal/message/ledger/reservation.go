@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
@@ -30,7 +31,7 @@ type reservation struct {
 
 	// checkpoints is like Record.Checkpoints, but also has the calls of profiler.Each that have not begun a part.
 	checkpoints []*record.Checkpoint
-	// maxFailures is Call.Attempts.
+	// maxFailures is Begin.Attempts.
 	maxFailures uint32
 
 	// unreached contains the effects that earlier deliveries have left without an outcome, and that this one has not
@@ -99,11 +100,11 @@ const fewEffects = 8
 
 // reserve begins the next attempt of a message, and returns its reservation. It counts what earlier attempts have left
 // in the record. The caller sets the stage, and saves the record.
-func reserve(rec record.Record, c *Call, term uint64) *reservation {
+func reserve(rec record.Record, c *call.Begin, term uint64) *reservation {
 	r := &reservation{Record: rec, term: term, remember: c.Remember, grace: c.Grace, onInterrupt: c.Interrupt}
 	r.checkpoints = slices.Clone(r.Checkpoints)
 	r.maxFailures = c.Attempts
-	r.isResumed = c.Mode == Resume
+	r.isResumed = c.Resume
 	r.noteAttempt()
 	r.Acknowledged = false
 	r.Conflict = false
@@ -118,8 +119,8 @@ func reserve(rec record.Record, c *Call, term uint64) *reservation {
 	if r.Open {
 		r.Crashes++
 	}
-	if c.Mode != Resume {
-		r.Source = record.Source(c.Mode)
+	if !c.Resume {
+		r.Source = c.Source
 		r.Stamp = c.Stamp
 	}
 
@@ -173,8 +174,8 @@ func (r *reservation) effectIndex(n effectName) int {
 }
 
 // beginEffect records the start of an effect. If the effect must not run, it returns the state for the answer.
-func (r *reservation) beginEffect(c *Call) (state AnswerState) {
-	n := effectName{c.Effect, c.EffectID}
+func (r *reservation) beginEffect(c *call.Effect) (state AnswerState) {
+	n := effectName{c.Name, c.ID}
 	i := r.effectIndex(n)
 	switch {
 	case i >= 0 && indexOf(r.running, n) >= 0:
@@ -188,12 +189,12 @@ func (r *reservation) beginEffect(c *Call) (state AnswerState) {
 		return Full
 	case i < 0:
 		i = len(r.Effects)
-		r.Effects = append(r.Effects, record.Effect{Name: c.Effect, ID: c.EffectID, Order: r.NextOrder()})
+		r.Effects = append(r.Effects, record.Effect{Name: c.Name, ID: c.ID, Order: r.NextOrder()})
 	}
 
 	e := &r.Effects[i]
 	r.running = append(r.running, *e)
-	e.Outer = c.Mode != Nested
+	e.Outer = !c.Nested
 	e.Unknown = false
 	e.Retried = false
 	if e.Tries == 0 && r.mayHaveRunElsewhere(n) {
@@ -202,10 +203,10 @@ func (r *reservation) beginEffect(c *Call) (state AnswerState) {
 
 	e.Tries++
 	e.State = record.EffectBegun
-	e.Nested = c.Mode == Nested
-	r.Step = c.Effect
+	e.Nested = c.Nested
+	r.Step = c.Name
 	r.noteBegin(record.ActOf(e))
-	r.flagFollowed(c.EffectID)
+	r.flagFollowed(c.ID)
 	return ""
 }
 
@@ -223,8 +224,8 @@ func (r *reservation) flagFollowed(id string) {
 }
 
 // endEffect records the outcome of an effect. It returns false, and changes nothing, if the effect was not running.
-func (r *reservation) endEffect(c *Call) bool {
-	n := effectName{c.Effect, c.EffectID}
+func (r *reservation) endEffect(c *call.EffectEnd) bool {
+	n := effectName{c.Name, c.ID}
 	at := indexOf(r.running, n)
 	if at < 0 {
 		return false
@@ -234,7 +235,7 @@ func (r *reservation) endEffect(c *Call) bool {
 	r.running = slices.Delete(r.running, at, at+1)
 	i := r.effectIndex(n)
 	e := &r.Effects[i]
-	r.noteEnd(record.ActOf(e), c.Mode, c.Error)
+	r.noteEnd(record.ActOf(e), c.Outcome, c.Error)
 	if c.NotCalled {
 		e.Tries = before.Tries
 	}
@@ -251,26 +252,27 @@ func (r *reservation) endEffect(c *Call) bool {
 		}
 	}
 
-	if c.Mode == Failed || c.Mode == Permanent {
-		r.noteFailure(c.Effect, c.Error)
+	if c.Outcome == call.Failed || c.Outcome == call.Permanent {
+		r.noteFailure(c.Name, c.Error)
 	}
-	if c.Mode != Withdrawn {
+	if c.Outcome != call.Withdrawn {
 		delete(r.unreached, n)
 	}
 
-	switch c.Mode {
-	case Completed:
+	switch c.Outcome {
+	case call.Completed:
 		e.Incomplete = c.Incomplete
-		if len(c.Result) == 0 {
-			c.Result = json.RawMessage("null")
+		result := c.Result
+		if len(result) == 0 {
+			result = json.RawMessage("null")
 		}
-		settle(record.EffectCompleted, c.Result)
-	case Permanent:
-		settle(record.EffectPermanent, []byte(cmp.Or(record.Cut(c.Error, MaxError), string(Failed))))
+		settle(record.EffectCompleted, result)
+	case call.Permanent:
+		settle(record.EffectPermanent, []byte(cmp.Or(record.Cut(c.Error, MaxError), string(call.Failed))))
 		r.followed = false
-	case Failed:
+	case call.Failed:
 		e.State = record.EffectFailed
-	case Withdrawn: // the effect has not run, so restore its earlier entry, or remove a new one
+	case call.Withdrawn: // the effect has not run, so restore its earlier entry, or remove a new one
 		*e = before
 		if e.Tries == 0 {
 			r.Effects = slices.Delete(r.Effects, i, i+1)
@@ -282,9 +284,9 @@ func (r *reservation) endEffect(c *Call) bool {
 
 // beginStep notes the start of a step that is not an effect. If the record lists too many steps, the oldest one that
 // has ended is dropped.
-func (r *reservation) beginStep(c *Call) {
+func (r *reservation) beginStep(c *call.Step) {
 	if len(r.running) == 0 { // a running effect is more informative than the steps inside it
-		r.Step = c.Step
+		r.Step = c.Name
 	}
 
 	if len(r.Steps) == maxSteps {
@@ -296,21 +298,21 @@ func (r *reservation) beginStep(c *Call) {
 	}
 
 	if len(r.running) == 0 {
-		r.noteStep(c.Step, string(c.Mode))
+		r.noteStep(c.Name, c.Kind)
 	}
-	r.Steps = append(r.Steps, record.Step{Name: c.Step, Kind: string(c.Mode), Run: c.Run})
+	r.Steps = append(r.Steps, record.Step{Name: c.Name, Kind: c.Kind, Run: c.Run})
 }
 
 // endStep notes the end of a step that is not an effect. The step stays in r.Steps only if it is a producer or has
 // failed, and if no equal entry is there already.
-func (r *reservation) endStep(c *Call) {
+func (r *reservation) endStep(c *call.StepEnd) {
 	i := slices.IndexFunc(r.Steps, func(s record.Step) bool { return s.Run == c.Run && s.Outcome == "" })
 	if i < 0 {
 		return
 	}
 
 	ended := record.Step{Name: r.Steps[i].Name, Kind: r.Steps[i].Kind, Outcome: record.Failed}
-	if c.Mode == Completed {
+	if c.Outcome == call.Completed {
 		ended.Outcome = record.Completed
 	} else if len(r.running) == 0 {
 		r.noteFailure(ended.Name, c.Error)

@@ -2,74 +2,102 @@ package ledger_test
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"strconv"
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // callOf returns the call whose operation is the verb of a command. The option d is the number of the delivery, which
 // is 1 by default.
-func (s *scene) callOf(c command) ledger.Call {
+func (s *scene) callOf(c command) call.Call {
 	o := c.options
-	call := ledger.Call{Op: ledger.Op(c.verb), Delivery: must(strconv.ParseUint(cmp.Or(o["d"], "1"), 10, 64))}
-	if c.verb == "again" || c.verb == "once" { // These begin a reported message of a program that is not embedded.
-		call = s.callOf(command{"begin", c.words, o})
-		call.Mode = ledger.Mode(c.verb)
-		call.Interrupt = nil
-		return call
-	}
+	d := must(strconv.ParseUint(cmp.Or(o["d"], "1"), 10, 64))
+	name, id, _ := strings.Cut(c.word(0), "/")
+	outcome := call.Outcome(c.word(1))
 
-	switch call.Op {
-	case ledger.OpBegin: // begin [MESSAGE]
-		call.Workflow, call.Message, call.Mode = c.workflow(), c.message(), ledger.Mode(o["mode"])
-		call.Fingerprint, call.Stamp = o["fingerprint"], o["stamp"]
-		call.Grace, call.Remember = duration(o["grace"]), duration(o["remember"])
-		call.Payload, call.Redelivers = []byte(o["payload"]), o["repeats"] != ""
-		call.Attempts = uint32(c.number("attempts"))
-		call.Interrupt = func(why error) { s.interrupts <- describeError(why) }
-	case ledger.OpEffect, ledger.OpEffectEnd: // effect NAME[/ID] [MODE], and effect-end NAME[/ID] MODE [FLAG]
-		call.Effect, call.EffectID, _ = strings.Cut(c.word(0), "/")
-		call.Mode, call.Error, call.Result = c.mode(1), o["error"], []byte(o["result"])
-		call.NotCalled = c.word(2) == "not-called"
-		call.Digest = c.number("digest")
-		call.Incomplete = c.word(2) == "incomplete"
-		if undo, ok := strings.CutPrefix(call.Effect, "mark:"); ok {
-			mark := ledger.MarkOf(undo, call.EffectID)
-			call.Effect, call.EffectID, call.Result = mark.Name, mark.ID, mark.Value
+	switch c.verb {
+	case "begin": // begin [MESSAGE]
+		return s.beginOf(c, d)
+	case "again", "once": // These begin a reported message, with the option embedded as package ha does.
+		begin := &call.BeginReport{
+			Delivery: d, Workflow: c.workflow(), Message: c.message(), Stamp: o["stamp"], Once: c.verb == "once",
+			Remember: duration(o["remember"]), Payload: []byte(o["payload"]), Redelivers: o["repeats"] != "",
 		}
-	case ledger.OpStep, ledger.OpStepEnd: // step NAME[/RUN] KIND, and step-end NAME[/RUN] MODE
-		call.Step, _, _ = strings.Cut(c.word(0), "/")
-		call.Run, call.Mode, call.Error = c.word(0), c.mode(1), o["error"]
-	case ledger.OpPublish, ledger.OpPublishEnd: // publish NAME[/RUN] [MODE], and publish-end NAME[/RUN] MODE
-		call.Step, _, _ = strings.Cut(c.word(0), "/")
-		call.Run, call.Mode, call.Error = c.word(0), c.mode(1), o["error"]
-		call.Parcel, call.Fingerprint = o["parcel"], o["digest"]
-	case ledger.OpSeen: // seen [MESSAGE]
-		call.Message = c.message()
-	case ledger.OpEnd: // end MODE [exhausted | counts | retained | incomplete]
-		call.Mode, call.Error = c.mode(0), o["error"]
-		call.Unread, call.Owed, call.Exhausted = o["unread"], o["owed"], c.word(1) == "exhausted"
-		call.Reply = delivery.Reply{Head: []byte(o["head"]), Body: []byte(o["body"])}
-		call.Counts = c.word(1) == "counts"
-		call.Retained = c.word(1) == "retained"
-		call.Incomplete = c.word(1) == "incomplete"
-	case ledger.OpEach: // each NAME [completed]
-		call.Effect, call.Mode = c.word(0), c.mode(1)
-	case ledger.OpInner: // inner MESSAGE MODE
-		call.Workflow, call.Message, call.Mode = c.workflow(), c.message(), c.mode(1)
-	case ledger.OpDue:
-		call.Workflow = c.workflow()
-	case ledger.OpExhausted: // exhausted [MESSAGE]
-		call.Workflow, call.Message, call.Error = c.workflow(), c.message(), o["error"]
-	case ledger.OpSource: // source MODE
-		call.Workflow, call.Brokers, call.Mode = c.workflow(), o["brokers"], c.mode(0)
-		call.Error, call.Lasted = o["error"], duration(o["for"])
+		if o["embedded"] != "" {
+			begin.Interrupt = s.interrupt
+		}
+		return begin
+	case "effect": // effect NAME[/ID] [nested]
+		return &call.Effect{Delivery: d, Name: name, ID: id, Nested: c.word(1) == "nested", Digest: c.number("digest")}
+	case "effect-end": // effect-end NAME[/ID] OUTCOME [not-called | incomplete]
+		return &call.EffectEnd{
+			Delivery: d, Name: name, ID: id, Outcome: outcome, Error: o["error"], Result: []byte(o["result"]),
+			NotCalled: c.word(2) == "not-called", Incomplete: c.word(2) == "incomplete",
+		}
+	case "undo": // undo NAME[/ID]
+		return &call.Undo{Delivery: d, Name: name, ID: id}
+	case "step": // step NAME[/RUN] KIND
+		return &call.Step{Delivery: d, Name: name, Run: c.word(0), Kind: c.word(1)}
+	case "step-end": // step-end NAME[/RUN] OUTCOME
+		return &call.StepEnd{Delivery: d, Run: c.word(0), Outcome: outcome, Error: o["error"]}
+	case "publish": // publish NAME[/RUN] [listed | on-slave | begun]
+		return &call.Publish{
+			Delivery: d, Name: name, Run: c.word(0), Parcel: o["parcel"], Digest: o["digest"],
+			Listed: c.word(1) == "listed", OnSlave: c.word(1) == "on-slave", Begun: c.word(1) == "begun",
+		}
+	case "publish-end": // publish-end NAME[/RUN] OUTCOME
+		return &call.PublishEnd{Delivery: d, Run: c.word(0), Parcel: o["parcel"], Outcome: outcome, Error: o["error"]}
+	case "end": // end OUTCOME [exhausted | counts | retained | incomplete]
+		return &call.End{
+			Delivery: d, Outcome: call.Outcome(c.word(0)), Error: o["error"], Unread: o["unread"], Owed: o["owed"],
+			Reply:     delivery.Reply{Head: []byte(o["head"]), Body: []byte(o["body"])},
+			Exhausted: c.word(1) == "exhausted", Counts: c.word(1) == "counts",
+			Retained: c.word(1) == "retained", Incomplete: c.word(1) == "incomplete",
+		}
+	case "each": // each NAME [completed]
+		return &call.Each{Delivery: d, Name: c.word(0), Ended: outcome == call.Completed}
+	case "inner": // inner MESSAGE OUTCOME
+		return &call.Inner{Delivery: d, Workflow: c.workflow(), Message: c.message(), Outcome: outcome}
+	case "exhausted": // exhausted [MESSAGE]
+		return &call.Exhausted{Workflow: c.workflow(), Message: c.message(), Error: o["error"]}
+	case "seen": // seen [MESSAGE]
+		return &call.Seen{ID: c.message()}
+	case "due":
+		return &call.Due{Workflow: c.workflow()}
+	case "renew":
+		return &call.Renew{Delivery: d}
+	case "results":
+		return &call.Results{Delivery: d}
+	case "work":
+		return &call.Work{Number: d}
+	case "work-end":
+		return &call.WorkEnd{Number: d}
 	}
-	return call
+	return must(new(call.Parser).Parse([]byte(c.verb))) // The other operations have no fields.
 }
+
+// beginOf is like callOf for the verb begin. Its option mode is the source, or "resume".
+func (s *scene) beginOf(c command, number uint64) *call.Begin {
+	o := c.options
+	begin := &call.Begin{
+		Delivery: number, Workflow: c.workflow(), Message: c.message(), Resume: o["mode"] == "resume",
+		Fingerprint: o["fingerprint"], Stamp: o["stamp"],
+		Grace: duration(o["grace"]), Remember: duration(o["remember"]), Attempts: uint32(c.number("attempts")),
+		Interrupt: s.interrupt,
+	}
+	if !begin.Resume {
+		begin.Source = record.Source(o["mode"])
+	}
+	return begin
+}
+
+func (s *scene) interrupt(why error) { s.interrupts <- describeError(why) }
 
 // call describes the answer to a call. The last word is "committed" if the answer has waited for a commit.
 func (s *scene) call(c command) string {
@@ -92,6 +120,13 @@ func (s *scene) call(c command) string {
 		add(r.Error != "", r.Name+" failed with "+r.Error)
 	}
 
+	for _, u := range a.Undos {
+		parts = append(parts, "undo "+u.Name)
+	}
+	for _, p := range a.Checkpoints {
+		parts = append(parts, "checkpoint "+string(must(json.Marshal(p))))
+	}
+
 	for _, due := range a.Due {
 		add(!due.Suspect, due.ID)
 		add(due.Suspect, "suspect "+due.ID)
@@ -107,9 +142,6 @@ func (s *scene) call(c command) string {
 }
 
 func describeResult(r ledger.Result) string {
-	if undo, _, ok := r.Marks(); ok {
-		return "mark:" + undo
-	}
 	text := strings.TrimSuffix(r.Name+"/"+r.ID, "/") + "=" + string(r.Value)
 	if r.Nested {
 		return "nested " + text

@@ -108,7 +108,7 @@ func (s *scene) act(c command) string {
 	case "watch-effects":
 		s.unfinished = l.WatchEffects()
 	case "refuse":
-		l.Refuse(s.callOf(command{"begin", c.words, c.options}))
+		l.Refuse(s.beginOf(c, 1))
 	default:
 		return ""
 	}
@@ -202,11 +202,6 @@ func (s *scene) query(c command) string {
 	case "archived":
 		for _, r := range l.Archived(c.options["in"], c.message()) {
 			list = append(list, r.Key+" in "+r.Workflow)
-		}
-	case "sources":
-		for _, r := range l.Sources() {
-			text := fmt.Sprintln(r.Workflow, r.Brokers, r.Mode, time.Since(r.Since), r.Error)
-			list = append(list, strings.Join(strings.Fields(text), " "))
 		}
 	default:
 		return ""

@@ -11,7 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
@@ -127,8 +126,6 @@ func (c command) word(i int) string {
 	}
 	return ""
 }
-
-func (c command) mode(i int) ledger.Mode { return ledger.Mode(c.word(i)) }
 
 // number returns the value of an option, which is 0 by default.
 func (c command) number(name string) uint64 {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
@@ -25,9 +26,9 @@ type Session struct {
 	batch   *batch
 
 	// The lock of the store guards the fields below.
-	open    map[uint64]*reservation // by Call.Delivery
+	open    map[uint64]*reservation // by the number of the delivery
 	resumes map[string]bool         // the workflows for which the process runs Resume
-	// unrecordedWork contains the numbers of the calls of OpWork that have not ended.
+	// unrecordedWork contains the numbers of the calls of call.Work that have not ended.
 	unrecordedWork map[uint64]bool
 	// ownStop is nil unless [Session.Drain] was called.
 	ownStop *plannedStop
@@ -71,7 +72,6 @@ func (s *Session) Close() {
 	}
 	clear(s.resumes)
 
-	s.dropSources()
 	l.unrecordedWork -= len(s.unrecordedWork)
 	clear(s.unrecordedWork)
 }
@@ -84,73 +84,82 @@ func (s *Session) release(number uint64) {
 	delete(s.open, number)
 }
 
-// Call carries out a call, and waits for the commit if the answer needs one.
-func (s *Session) Call(c Call) (Answer, error) {
-	a, err := s.Apply(&c)
+// Call carries out a call, and waits for the commit if the answer needs one. Unlike Apply, it changes no call.
+func (s *Session) Call(c call.Call) (Answer, error) {
+	if end, isEnd := c.(*call.End); isEnd {
+		c = new(*end)
+	}
+
+	a, err := s.Apply(c)
 	if err == nil && a.NeedsCommit() {
 		if !a.WaitsAlone() && !a.mayStayUncommitted {
-			return s.commitInBatch(&Pending{Call: c, Answer: a})
+			return s.commitInBatch(&Pending{Answer: a})
 		}
-		one := []Pending{{Call: c, Answer: a}}
+		one := []Pending{{Answer: a}}
 		s.Commit(one)
 		return one[0].Answer, one[0].Err
 	}
 	return a, err
 }
 
-// Post implements [Caller].
-func (s *Session) Post(c Call) { _, _ = s.Apply(&c) } // a later call of the delivery gets the error too
+// Post carries out a call whose answer nobody needs.
+func (s *Session) Post(c call.Call) { _, _ = s.Apply(c) } // a later call of the delivery gets the error too
 
 // Apply carries out a call, and waits for nothing. If the answer needs a commit, pass it to [Session.Commit].
-func (s *Session) Apply(c *Call) (a Answer, err error) {
-	switch c.Op {
-	case OpSource:
-		return Answer{}, s.noteSource(c)
-	case OpLease:
-		return s.describeLease()
-	case OpInvalid:
-		s.ledger.noteInvalidID(c)
-	case OpCircling:
-		s.ledger.noteLap(c)
-	case OpMistake:
-		s.ledger.noteMistake(c)
-	case OpRehearsal: // The instance reads this call on its way, and the ledger stores nothing.
-	case OpReported:
-		return Answer{awaitsList: true}, nil
-	case OpFailedFiles:
-		s.noteFailedFiles(c)
-	case OpDue:
-		err = s.registerResume(c.Workflow)
-		return Answer{awaitsList: err == nil}, err
-	case OpSignal:
-		return Answer{awaitsSignal: true}, nil
-	case OpWork, OpWorkEnd:
-		return Answer{Rehearse: s.ledger.rehearses.Load()}, s.noteWork(c)
-	case OpExhausted:
-		a, err = s.ledger.noteExhausted(c)
-	case OpSeen:
-		if s.ledger.Seen(c.Message) {
-			a.State = AnswerCompleted
+//
+// If the ledger records another outcome or error than a call.End reports, it changes that call accordingly.
+func (s *Session) Apply(c call.Call) (a Answer, err error) {
+	l := s.ledger
+	switch c := c.(type) {
+	case *call.Begin:
+		if c.Attempts > 0 {
+			l.searchInFlight() // The call may set a message aside, which has a limit.
 		}
-	case OpCommit:
-		a, err = s.ledger.commitAll()
-	case OpBegin:
-		if c.IsReport() {
-			a, err = s.beginReport(c)
-		} else {
-			s.findSetAside(c)
-			a, err = s.begin(c)
-		}
-		if err == nil && a.Warning == "" && c.Mode != Again {
+		a, err = s.begin(c)
+		if err == nil && a.Warning == "" {
 			a.Warning = s.warning()
 		}
+	case *call.BeginReport:
+		a, err = s.beginReport(c)
+		if err == nil && c.Once {
+			a.Warning = s.warning()
+		}
+	case *call.End:
+		if c.Outcome == call.Permanent {
+			l.searchInFlight() // The call may set a message aside, which has a limit.
+		}
+		a, err = s.applyInDelivery(c)
+	case *call.Lease:
+		return s.describeLease()
+	case *call.Reported:
+		workflow := c.Workflow
+		return Answer{list: func() Answer { return l.listReported(workflow) }}, nil
+	case *call.Due:
+		workflow := c.Workflow
+		if err := s.registerResume(workflow); err != nil {
+			return Answer{}, err
+		}
+		return Answer{list: func() Answer { return l.listDue(workflow) }}, nil
+	case *call.Signal:
+		return Answer{awaitsSignal: true}, nil
+	case *call.Work:
+		return Answer{Rehearse: l.rehearses.Load()}, s.beginWork(c.Number)
+	case *call.WorkEnd:
+		s.endWork(c.Number)
+	case *call.Exhausted:
+		a, err = l.noteExhausted(c)
+	case *call.Seen:
+		if l.Seen(c.ID) {
+			a.State = AnswerCompleted
+		}
+	case *call.Commit:
+		a, err = l.commitAll()
 	default:
-		s.findSetAside(c)
 		a, err = s.applyInDelivery(c)
 	}
 
 	if err == nil && a.NeedsCommit() {
-		s.ledger.beginWait(&a)
+		l.beginWait(&a)
 	}
 	return a, err
 }
@@ -165,12 +174,8 @@ func (s *Session) Commit(all []Pending) {
 		all[0].Err = l.awaitSignal()
 		return
 	}
-	if len(all) == 1 && all[0].Answer.awaitsList {
-		list := l.listDue
-		if all[0].Call.Op == OpReported {
-			list = l.listReported
-		}
-		all[0].Answer = list(all[0].Call.Workflow)
+	if len(all) == 1 && all[0].Answer.list != nil {
+		all[0].Answer = all[0].Answer.list()
 		return
 	}
 
@@ -182,7 +187,7 @@ func (s *Session) Commit(all []Pending) {
 
 	uncommitted, unreplicated := l.commitFor(all)
 
-	storesBody := func(p Pending) bool { return len(p.Call.Reply.Body) > smallBody }
+	storesBody := func(p Pending) bool { return p.Answer.hasLargeReply }
 	if uncommitted == nil && slices.ContainsFunc(all, storesBody) {
 		l.findBodies()
 	}
@@ -207,12 +212,7 @@ func (s *Session) Commit(all []Pending) {
 			p.Answer.publisher = nil
 			continue
 		}
-		if p.Answer.Until != nil { // the delivery does not begin after all
-			s.withdraw(p.Call.Delivery)
-		}
-		if p.Answer.publisher != nil {
-			l.withdrawPublish(p.Answer.publisher, &p.Call)
-		}
+		p.Withdrawn = s.withdrawStart(&p.Answer, p.Err)
 		p.Answer = Answer{}
 	}
 }
@@ -229,6 +229,20 @@ func (l *Ledger) commitFor(all []Pending) (uncommitted, unreplicated error) {
 		return store.CommitOnSlave()
 	}
 	return l.store.Commit(), nil
+}
+
+// withdrawStart takes back the start of a message or a producer whose answer is not valid after all, and returns the end
+// that follows from that. It returns nil for any other answer.
+func (s *Session) withdrawStart(a *Answer, why error) call.Call {
+	switch {
+	case a.Until != nil:
+		s.withdraw(a.delivery)
+		return &call.End{Delivery: a.delivery, Outcome: call.Failed, Error: why.Error()}
+	case a.publisher != nil:
+		s.ledger.withdrawPublish(a.publisher, a.run, a.parcel)
+		return &call.PublishEnd{Delivery: a.delivery, Run: a.run, Outcome: call.Failed, Error: why.Error()}
+	}
+	return nil
 }
 
 // withdraw ends the reservation of a delivery whose start could not be committed, if it still exists.
@@ -258,7 +272,7 @@ func (s *Session) warning() (text string) {
 }
 
 // begin reserves a message, or returns why its handler must not run.
-func (s *Session) begin(c *Call) (Answer, error) {
+func (s *Session) begin(c *call.Begin) (Answer, error) {
 	l := s.ledger
 	l.store.Lock()
 	defer l.store.Unlock()
@@ -294,7 +308,7 @@ func (s *Session) begin(c *Call) (Answer, error) {
 	}
 
 	l.loadFromArchive(&rec, c)
-	if c.Mode != Resume && l.hasEndedUnseen(&rec, term) {
+	if !c.Resume && l.hasEndedUnseen(&rec, term) {
 		rec = record.Record{Key: rec.Key, ID: c.Message, Workflow: rec.Workflow}
 	}
 
@@ -330,7 +344,8 @@ func (s *Session) begin(c *Call) (Answer, error) {
 	s.open[c.Delivery] = r
 	l.index.update(&r.Record, 0)
 
-	a := Answer{Begun: r.HasEffects(), Results: r.results(), Left: left, WhyNotRemembered: whyNot}
+	a := Answer{Begun: r.HasEffects(), Progress: r.progress(), Left: left, WhyNotRemembered: whyNot}
+	a.delivery = c.Delivery
 	a.Rehearse = l.rehearses.Load()
 	if c.Attempts > 0 {
 		a.Attempt = r.Attempts
@@ -341,18 +356,18 @@ func (s *Session) begin(c *Call) (Answer, error) {
 	a.Until = func() time.Time { return time.Now().Add(l.leaseLeft(term)) }
 
 	// The attempt has to count even if it kills an embedded program.
-	if (c.Mode == Resume && rec.Open) || r.commitsStart() {
+	if (c.Resume && rec.Open) || r.commitsStart() {
 		a.term = term
 	}
 	return a, nil
 }
 
-// refusalAtBegin returns the answer to OpBegin for a message whose handler must not run. If the answer says that the
+// refusalAtBegin returns the answer to call.Begin for a message whose handler must not run. If the answer says that the
 // message has ended, the source may forget the message. So such an answer has the field term, and is sent only after a
 // commit.
-func refusalAtBegin(r *record.Record, c *Call, term uint64) (_ Answer, refused bool) {
+func refusalAtBegin(r *record.Record, c *call.Begin, term uint64) (_ Answer, refused bool) {
 	switch {
-	case c.Mode == Resume && !r.IsDue(): // another worker may have tried it since it was listed
+	case c.Resume && !r.IsDue(): // another worker may have tried it since it was listed
 		return Answer{State: Gone}, true
 	case belongsToOtherRequest(r, c):
 		// Begun says that the request is unfinished and has begun an effect. Checking the stage is enough, because
@@ -370,22 +385,27 @@ func refusalAtBegin(r *record.Record, c *Call, term uint64) (_ Answer, refused b
 }
 
 // applyInDelivery carries out a call of a delivery that is in progress.
-func (s *Session) applyInDelivery(c *Call) (Answer, error) {
+func (s *Session) applyInDelivery(c call.Call) (Answer, error) {
 	l := s.ledger
 	l.store.Lock()
 	defer l.store.Unlock()
 
-	r := s.open[c.Delivery]
-	if r == nil && c.Op == OpPublishEnd && c.Parcel != "" { // The producer has outlived its workflow.
-		l.settleParcel(c.Parcel, c)
-		return Answer{}, nil
+	number, hasDelivery := call.DeliveryOf(c)
+	if !hasDelivery {
+		return Answer{}, fmt.Errorf("the ledger does not carry out the operation %s", call.Operation(c))
 	}
+
+	r := s.open[number]
 	if r == nil {
+		if end, ok := c.(*call.PublishEnd); ok && end.Parcel != "" { // The producer has outlived its workflow.
+			l.settleParcel(end.Parcel, ending{end.Outcome, end.Error})
+			return Answer{}, nil
+		}
 		return Answer{}, errNoDelivery
 	}
 
-	if c.Op == OpEnd {
-		defer s.release(c.Delivery)
+	if _, isEnd := c.(*call.End); isEnd {
+		defer s.release(number)
 	}
 	if r.term != l.term.Load() {
 		return Answer{}, ErrNotMaster
@@ -396,67 +416,87 @@ func (s *Session) applyInDelivery(c *Call) (Answer, error) {
 
 	// The ends of effects and deliveries are recorded even if the lease has expired, because a master that has stalled
 	// may still renew it.
-	switch c.Op {
-	case OpEffect, OpRenew:
-		return s.permit(r, c)
-	case OpResults:
+	switch c := c.(type) {
+	case *call.Renew:
+		a, err := s.renew(r)
+		if c.Commits && a.Left > 0 {
+			a = Answer{term: r.term, unsaved: r}
+		}
+		return a, err
+	case *call.Effect:
+		return s.permitEffect(r, c)
+	case *call.EffectEnd:
+		return Answer{}, l.noteEffectEnd(r, c)
+	case *call.Undo:
+		return l.noteUndo(r, c), nil
+	case *call.Results:
 		return s.listResults(r)
-	case OpEach:
-		if state := r.noteEach(c); state != "" {
-			return Answer{State: state}, nil
+	case *call.Each:
+		if state, err := r.noteEach(c); state != "" || err != nil {
+			return Answer{State: state}, err
 		}
-	case OpInner:
+	case *call.Inner:
 		return l.noteInner(r, c)
-	case OpEffectEnd:
-		if codec.IsUndoEntry(c.Effect, c.EffectID) {
-			return Answer{}, l.endUndo(r, c)
-		}
-		if !r.endEffect(c) {
-			return Answer{}, nil
-		}
-		r.endPart(c)
-		r.noteIncompleteEffect(c)
-		if c.Mode == Unknown {
-			r.giveUpForResult(c.Error)
-		}
-		if len(r.running) == 0 && r.Entries() <= manyEffects { // parallel effects share a write
-			return Answer{}, l.save(r) // the write is committed with whatever follows it
-		}
-	case OpStep:
+	case *call.Step:
 		r.beginStep(c)
-	case OpStepEnd:
+	case *call.StepEnd:
 		r.endStep(c)
-	case OpEnd:
-		return s.end(r, c)
+	case *call.End:
+		a, err := s.end(r, c)
+		a.hasLargeReply = len(c.Reply.Body) > smallBody
+		return a, err
 	default:
-		return Answer{}, fmt.Errorf("the operation %.64q is unknown", c.Op)
+		return Answer{}, fmt.Errorf("the operation %s does not apply to a delivery", call.Operation(c))
 	}
 
 	l.saveSoon(r)
 	return Answer{}, nil
 }
 
-// permit lets a delivery go on, and for OpEffect records the start of that effect.
-func (s *Session) permit(r *reservation, c *Call) (Answer, error) {
-	l := s.ledger
-	left := l.leaseLeft(r.term)
+// noteEffectEnd carries out call.EffectEnd.
+func (l *Ledger) noteEffectEnd(r *reservation, c *call.EffectEnd) error {
+	if !r.endEffect(c) {
+		return nil
+	}
+
+	r.endPart(c)
+	r.noteIncompleteEffect(c)
+	if c.Outcome == call.Unstored {
+		r.giveUpForResult(c.Error)
+	}
+
+	if len(r.running) == 0 && r.Entries() <= manyEffects { // parallel effects share a write
+		return l.save(r) // the write is committed with whatever follows it
+	}
+	l.saveSoon(r)
+	return nil
+}
+
+// renew returns for how long an attempt may go on, or why it may not.
+func (s *Session) renew(r *reservation) (Answer, error) {
+	left := s.ledger.leaseLeft(r.term)
 	switch {
 	case left == 0:
 		return Answer{}, ErrNotMaster
 	case r.Stage() == record.StageCancelled:
 		return Answer{State: Cancelled}, nil
-	case c.Op == OpRenew:
-		return Answer{Left: left}, nil
-	case codec.IsUndoEntry(c.Effect, c.EffectID):
-		return l.permitUndo(r, c.EffectID)
+	}
+	return Answer{Left: left}, nil
+}
+
+// permitEffect records the start of an effect, unless that must not run.
+func (s *Session) permitEffect(r *reservation, c *call.Effect) (Answer, error) {
+	l := s.ledger
+	if a, err := s.renew(r); err != nil || a.State != "" {
+		return a, err
 	}
 
 	// A planned stop still permits an inner effect, without which the outer one would fail and be repeated. The grace
 	// period is not for parts, because there may be any number, and the next master goes on there.
 	if s.isStopping() {
-		checkpoint, _ := r.asPart(c.Effect, c.EffectID)
+		checkpoint, _ := r.asPart(c.Name, c.ID)
 		mayFinish := s.isInGrace(r.grace) && checkpoint == nil
-		if !mayFinish && c.Mode != Nested {
+		if !mayFinish && !c.Nested {
 			return Answer{}, ErrStopping
 		}
 	}
@@ -472,16 +512,17 @@ func (s *Session) permit(r *reservation, c *Call) (Answer, error) {
 	}
 
 	if err := l.save(r); err != nil {
-		r.endEffect(&Call{Effect: c.Effect, EffectID: c.EffectID, Mode: Withdrawn})
+		r.endEffect(&call.EffectEnd{Name: c.Name, ID: c.ID, Outcome: call.Withdrawn})
 		return Answer{}, err
 	}
 	return Answer{term: r.term}, nil
 }
 
-// end carries out OpEnd. It sets the stage in which the delivery leaves its message, saves the record, and updates the
+// end carries out call.End. It sets the stage in which the delivery leaves its message, saves the record, and updates the
 // lists from which the operator gets advice.
-func (s *Session) end(r *reservation, c *Call) (Answer, error) {
+func (s *Session) end(r *reservation, c *call.End) (Answer, error) {
 	l := s.ledger
+	c.Error = codec.Word(c.Reason, c.Error) // A record stores the reason in the wording of its error.
 
 	a := Answer{term: r.term, refusal: cmp.Or(r.failIfUndoIgnored(c), r.failIfPartsRemain(c, l.target))}
 	l.noteIfEndsUnseen(r, c)
@@ -497,17 +538,17 @@ func (s *Session) end(r *reservation, c *Call) (Answer, error) {
 	case r.Stage() == record.StageGivenUp: // The result of an effect could not be stored.
 		c.Error = r.Error
 		a = Answer{State: AnswerPermanent, Error: c.Error, SetAside: true, term: r.term}
-	case c.Mode == Completed && !lacksInner:
+	case c.Outcome == call.Completed && !lacksInner:
 		r.Complete()
-		r.Reply = storableReply(c.Reply)
+		r.Reply = c.Reply.Storable()
 		r.OverruledCancel = r.cancelledAt
 	case r.Stage() == record.StageCancelled:
 		a.State = Cancelled
 		a.refusal = nil
 	case lacksInner:
 		r.keepForInner(missing, c, &a)
-	case c.Mode == Permanent:
-		r.Reply = storableReply(c.Reply)
+	case c.Outcome == call.Permanent:
+		r.Reply = c.Reply.Storable()
 		a.SetAside = l.keepForRetry(r, c)
 		if !a.SetAside {
 			r.MoveTo(record.StageFinal, record.OnPermanentError)
@@ -547,16 +588,4 @@ func (s *Session) end(r *reservation, c *Call) (Answer, error) {
 	l.index.update(&r.Record, 0)
 	l.makeRoom(s, &r.Record)
 	return a, nil
-}
-
-// storableReply returns as much of a reply as can be stored.
-func storableReply(r delivery.Reply) delivery.Reply {
-	if len(r.Head) > delivery.MaxHead {
-		return delivery.Reply{Cut: true}
-	}
-	if len(r.Head)+len(r.Body) > delivery.MaxReply {
-		r.Body = nil
-		r.Cut = true
-	}
-	return r
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
 )
@@ -14,13 +15,13 @@ import (
 func callEffect(t *testing.T, s *ledger.Session, delivery uint64) <-chan error {
 	t.Helper()
 	id := strconv.FormatUint(delivery, 10)
-	if _, err := s.Call(ledger.Call{Op: ledger.OpBegin, Delivery: delivery, Workflow: "w", Message: id}); err != nil {
+	if _, err := s.Call(&call.Begin{Delivery: delivery, Workflow: "w", Message: id}); err != nil {
 		t.Fatal(err)
 	}
 
 	answered := make(chan error, 1)
 	go func() {
-		_, err := s.Call(ledger.Call{Op: ledger.OpEffect, Delivery: delivery, Effect: "ship"})
+		_, err := s.Call(&call.Effect{Delivery: delivery, Name: "ship"})
 		answered <- err
 	}()
 	return answered
@@ -71,10 +72,10 @@ func TestParallelCallsGetTheirOwnAnswers(t *testing.T) {
 
 		for n := range uint64(messages) {
 			id := strconv.FormatUint(n, 10)
-			begin := ledger.Call{Op: ledger.OpBegin, Delivery: n + 1, Workflow: "w", Message: id}
-			end := ledger.Call{Op: ledger.OpEnd, Delivery: n + 1, Mode: ledger.Completed}
+			begin := &call.Begin{Delivery: n + 1, Workflow: "w", Message: id}
+			end := &call.End{Delivery: n + 1, Outcome: call.Completed}
 			end.Reply.Body = []byte(id)
-			for _, c := range []ledger.Call{begin, end} {
+			for _, c := range []call.Call{begin, end} {
 				if _, err := s.Call(c); err != nil {
 					t.Fatal(err)
 				}

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
@@ -39,17 +40,17 @@ func (s *faultyStore) Lease() time.Duration {
 func beginEffects(t *testing.T, s *ledger.Session, delivery uint64, n int) (all []ledger.Pending) {
 	t.Helper()
 	id := strconv.FormatUint(delivery, 10)
-	begin := ledger.Call{Op: ledger.OpBegin, Delivery: delivery, Workflow: "orders", Message: id}
+	begin := &call.Begin{Delivery: delivery, Workflow: "orders", Message: id}
 	if _, err := s.Call(begin); err != nil {
 		t.Fatal(err)
 	}
 	for i := range n {
-		c := ledger.Call{Op: ledger.OpEffect, Delivery: delivery, Effect: "ship", EffectID: strconv.Itoa(i)}
-		a, err := s.Apply(&c)
+		c := &call.Effect{Delivery: delivery, Name: "ship", ID: strconv.Itoa(i)}
+		a, err := s.Apply(c)
 		if err != nil || !a.NeedsCommit() {
 			t.Fatalf("the effect %d got %+v, %v", i, a, err)
 		}
-		all = append(all, ledger.Pending{Call: c, Answer: a})
+		all = append(all, ledger.Pending{Answer: a})
 	}
 	return all
 }
@@ -138,9 +139,8 @@ func TestEndsOfParallelEffectsShareAWrite(t *testing.T) {
 				all := beginEffects(t, s, 1, effects)
 				s.Commit(all)
 				store.writes.Store(0)
-				for _, p := range all[:tt.ends] {
-					p.Call.Op, p.Call.Mode = ledger.OpEffectEnd, ledger.Completed
-					s.Post(p.Call)
+				for i := range tt.ends {
+					s.Post(&call.EffectEnd{Delivery: 1, Name: "ship", ID: strconv.Itoa(i), Outcome: call.Completed})
 				}
 
 				tt.then(s)

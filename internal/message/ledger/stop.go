@@ -14,7 +14,7 @@ const (
 )
 
 // SetGrace sets for how long after the start of a planned stop ([Ledger.Drain]) a delivery may still begin effects. It
-// applies only to the deliveries that have requested such time, with Call.Grace.
+// applies only to the deliveries that have requested such time, with Begin.Grace.
 func (l *Ledger) SetGrace(d time.Duration) {
 	l.store.Lock()
 	defer l.store.Unlock()
@@ -27,24 +27,32 @@ func (l *Ledger) isInGrace(grace time.Duration) bool {
 	return l.stopping && time.Since(l.stopBegan) < min(grace, l.grace)
 }
 
-// noteWork carries out OpWork or OpWorkEnd, which begin and end work that a planned stop waits for. New work is refused
-// during a stop, because otherwise the stop might never end.
-func (s *Session) noteWork(c *Call) error {
+// beginWork notes work that a planned stop waits for. It is refused during a stop, which otherwise might never end.
+func (s *Session) beginWork(number uint64) error {
 	l := s.ledger
 	l.store.Lock()
 	defer l.store.Unlock()
 
-	before := len(s.unrecordedWork)
-	switch {
-	case c.Op == OpWorkEnd:
-		delete(s.unrecordedWork, c.Delivery)
-	case s.isStopping():
+	if s.isStopping() {
 		return ErrStopping
-	default:
-		s.unrecordedWork[c.Delivery] = true
 	}
-	l.unrecordedWork += len(s.unrecordedWork) - before
+	if !s.unrecordedWork[number] {
+		s.unrecordedWork[number] = true
+		l.unrecordedWork++
+	}
 	return nil
+}
+
+// endWork ends the work with this number, if it has begun.
+func (s *Session) endWork(number uint64) {
+	l := s.ledger
+	l.store.Lock()
+	defer l.store.Unlock()
+
+	if s.unrecordedWork[number] {
+		delete(s.unrecordedWork, number)
+		l.unrecordedWork--
+	}
 }
 
 // Drain begins a planned stop. No further delivery begins, and only the deliveries that have requested a grace period
@@ -91,7 +99,7 @@ func (l *Ledger) AwaitEffects(limit time.Duration) {
 }
 
 // inProgress counts what a planned stop waits for. deliveries includes the answers that wait for a commit. effects
-// includes the deliveries that may still begin one, and the work of OpWork.
+// includes the deliveries that may still begin one, and the work of call.Work.
 func (l *Ledger) inProgress() (deliveries, effects int) {
 	l.store.Lock()
 	defer l.store.Unlock()

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
@@ -28,7 +29,7 @@ func IsBeforeSignal(err error) bool {
 	return errors.Is(err, ErrBeforeSignal)
 }
 
-// maxSignalWait limits the wait of OpSignal, because a program treats a silent instance as dead.
+// maxSignalWait limits the wait of call.Signal, because a program treats a silent instance as dead.
 const maxSignalWait = time.Second
 
 // SignalIn records that the command will have received the signal of a planned stop after d.
@@ -51,11 +52,11 @@ func (l *Ledger) awaitSignal() error {
 	return ErrBeforeSignal
 }
 
-// refuseForStop refuses an OpBegin during a planned stop, and if necessary stores the message so that Resume can run it
+// refuseForStop refuses a call.Begin during a planned stop, and if necessary stores the message so that Resume can run it
 // later. The refusal waits for the commit of that record if the program has not yet received the signal to stop, or if
 // the grace period that the call has requested lasts. Otherwise the program has to exit within its timeout, so the
 // refusal is immediate, and the handover commits all such records together.
-func (s *Session) refuseForStop(rec record.Record, c *Call, term uint64) (Answer, error) {
+func (s *Session) refuseForStop(rec record.Record, c *call.Begin, term uint64) (Answer, error) {
 	l := s.ledger
 	why := ErrStopping
 	waits := s.isInGrace(c.Grace)
@@ -73,8 +74,8 @@ func (s *Session) refuseForStop(rec record.Record, c *Call, term uint64) (Answer
 // keepForResume saves a message that a planned stop has refused, if the program runs Resume for its workflow, and
 // reports whether it did. The message is put in flight, so that the next master resumes it. If the room for messages in
 // flight is full, it is saved as failed, and waits for its source or an operator.
-func (l *Ledger) keepForResume(rec record.Record, c *Call) (saved bool) {
-	if c.Mode != "" || l.resumers[c.Workflow] == 0 || rec.Stage().IsInFlight() {
+func (l *Ledger) keepForResume(rec record.Record, c *call.Begin) (saved bool) {
+	if !c.IsRetriedByCaller() || l.resumers[c.Workflow] == 0 || rec.Stage().IsInFlight() {
 		return false
 	}
 
@@ -100,16 +101,16 @@ func (l *Ledger) keepForResume(rec record.Record, c *Call) (saved bool) {
 }
 
 // Refuse records that a planned stop has refused a message of an embedded program. The stop cancels that program's
-// context, so the program never sends the OpBegin. Refuse carries out the call in its place, so that the message is
+// context, so the program never sends the call.Begin. Refuse carries out the call in its place, so that the message is
 // stored for Resume like any other refused one.
-func (l *Ledger) Refuse(begin Call) {
+func (l *Ledger) Refuse(begin *call.Begin) {
 	l.store.Lock()
 	needed := l.stopping && l.resumers[begin.Workflow] > 0
 	l.store.Unlock()
 	if needed {
 		s := l.NewSession()
 		defer s.Close()
-		if a, _ := s.begin(&begin); a.refusal != nil {
+		if a, _ := s.begin(begin); a.refusal != nil {
 			_ = l.store.Commit() // the program gets the error of its context in any case
 		}
 	}

@@ -6,23 +6,24 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
 )
 
-func wantCall(t *testing.T, s *ledger.Session, c ledger.Call, want error) {
+func wantCall(t *testing.T, s *ledger.Session, c call.Call, want error) {
 	t.Helper()
 	if _, err := s.Call(c); !errors.Is(err, want) {
-		t.Errorf("%s of %q%q = %v, want %v", c.Op, c.Message, c.Effect, err, want)
+		t.Errorf("%s = %v, want %v", call.Append(nil, c), err, want)
 	}
 }
 
-func beginOrder(delivery uint64, id string, grace time.Duration) ledger.Call {
-	return ledger.Call{Op: ledger.OpBegin, Delivery: delivery, Workflow: "orders", Message: id, Grace: grace}
+func beginOrder(delivery uint64, id string, grace time.Duration) call.Call {
+	return &call.Begin{Delivery: delivery, Workflow: "orders", Message: id, Grace: grace}
 }
 
-func beginEffect(name string) ledger.Call {
-	return ledger.Call{Op: ledger.OpEffect, Delivery: 1, Effect: name}
+func beginEffect(name string) call.Call {
+	return &call.Effect{Delivery: 1, Name: name}
 }
 
 func TestDrainOfASessionLeavesTheOthersWorking(t *testing.T) {
@@ -34,10 +35,10 @@ func TestDrainOfASessionLeavesTheOthersWorking(t *testing.T) {
 	job.Drain(time.Now(), time.Hour)
 	for session, want := range map[*ledger.Session]error{job: ledger.ErrStopping, service: nil} {
 		wantCall(t, session, beginEffect("charge"), want)
-		wantCall(t, session, ledger.Call{Op: ledger.OpDue, Workflow: "orders"}, want)
-		wantCall(t, session, ledger.Call{Op: ledger.OpWork, Delivery: 3}, want)
+		wantCall(t, session, &call.Due{Workflow: "orders"}, want)
+		wantCall(t, session, &call.Work{Number: 3}, want)
 
-		a, _ := session.Call(ledger.Call{Op: ledger.OpLease})
+		a, _ := session.Call(&call.Lease{})
 		if knowsStop := a.StopMs > 0; knowsStop != (session == job) {
 			t.Errorf("StopMs = %d, want a time only for the job", a.StopMs)
 		}

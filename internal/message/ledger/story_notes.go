@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
@@ -59,8 +60,8 @@ func (r *reservation) noteStep(name, kind string) {
 
 // noteEnd stores the outcome of an effect or a step in the message's history, and is called before the record changes.
 // With the outcome Withdrawn, the entry is removed.
-func (r *reservation) noteEnd(act record.Act, outcome Mode, text string) {
-	hasFailed := outcome == Failed || outcome == Permanent
+func (r *reservation) noteEnd(act record.Act, outcome call.Outcome, text string) {
+	hasFailed := outcome == call.Failed || outcome == call.Permanent
 	if r.story == nil && !hasFailed {
 		return
 	}
@@ -86,9 +87,9 @@ func (r *reservation) noteEnd(act record.Act, outcome Mode, text string) {
 	case hasFailed:
 		ended.Outcome = record.Outcome(outcome)
 		ended.Error = record.Cut(text, record.MaxStoryError)
-	case outcome == Completed:
+	case outcome == call.Completed:
 		ended.Outcome = record.Outcome(outcome)
-	case outcome == Withdrawn:
+	case outcome == call.Withdrawn:
 		a.Acts = slices.Delete(a.Acts, i, i+1)
 	}
 
@@ -100,10 +101,10 @@ func (r *reservation) noteEnd(act record.Act, outcome Mode, text string) {
 func (r *reservation) noteStepEnd(s record.Step, text string) {
 	act := record.Act{Name: s.Name, Outcome: s.Outcome, IsStep: true}
 	if s.Kind != record.Producer && s.Outcome == record.Completed {
-		r.noteEnd(act, Withdrawn, "")
+		r.noteEnd(act, call.Withdrawn, "")
 		return
 	}
-	r.noteEnd(act, Mode(s.Outcome), text)
+	r.noteEnd(act, s.Outcome, text)
 	if r.story != nil && slices.ContainsFunc(r.story.Producers, act.IsSameAs) {
 		r.story.NoteProducer(act)
 		r.storeStory()

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
@@ -25,7 +26,7 @@ func playStory(script string) *record.Record {
 				r.EncodedStory = codec.EncodeStory(new(codec.StoryOf(&r.Record)))
 			}
 			r.Instance = fmt.Sprint("m", r.Attempts)
-			r = reserve(r.Record, &Call{}, 1)
+			r = reserve(r.Record, &call.Begin{}, 1)
 			r.MoveTo(record.StageActive, record.OnDelivery)
 		case name == "end":
 			r.Open, r.Error = false, text
@@ -47,16 +48,17 @@ func playStory(script string) *record.Record {
 			r.EncodedStory = nil
 		case name == "undo":
 			undo := codec.NewUndo(text, "")
-			r.beginUndo(undo.Key)
-			r.decideUndo(undo)
+			undo.Order = r.NextOrder()
+			r.Undos = append(r.Undos, undo)
+			r.flagFollowed("")
 		case kind != "" && ends:
-			r.endStep(&Call{Run: name, Mode: Mode(outcome), Error: text})
+			r.endStep(&call.StepEnd{Run: name, Outcome: call.Outcome(outcome), Error: text})
 		case kind != "":
-			r.beginStep(&Call{Step: name[1:], Run: name, Mode: Mode(kind)})
+			r.beginStep(&call.Step{Name: name[1:], Run: name, Kind: kind})
 		case ends:
-			r.endEffect(&Call{Effect: name, Mode: Mode(outcome), Error: text})
+			r.endEffect(&call.EffectEnd{Name: name, Outcome: call.Outcome(outcome), Error: text})
 		default:
-			r.beginEffect(&Call{Effect: name, Mode: Mode(text)})
+			r.beginEffect(&call.Effect{Name: name, Nested: text == "nested"})
 		}
 	}
 	return &r.Record
@@ -196,7 +198,7 @@ func TestStoryHasABoundedSize(t *testing.T) {
 }
 
 func TestStoryRemembersThatItWasDropped(t *testing.T) {
-	next := reserve(record.Record{Attempts: 1, EncodedStory: []byte{}}, &Call{}, 1)
+	next := reserve(record.Record{Attempts: 1, EncodedStory: []byte{}}, &call.Begin{}, 1)
 	story := codec.StoryOf(&next.Record)
 	if !story.Dropped || len(story.Attempts) != 2 {
 		t.Errorf("the story of the next attempt = %+v, want two attempts and the mark of a drop", story)

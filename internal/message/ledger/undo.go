@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
@@ -17,86 +18,28 @@ import (
 // its limits can still be undone.
 const maxUndoResult = 2407
 
-// permitUndo lets the handler decide for the undo with this key. A planned stop permits that too, because the next
-// master has to know of an undo that the stop refuses.
-func (l *Ledger) permitUndo(r *reservation, key string) (Answer, error) {
-	if state := r.beginUndo(key); state != "" {
-		return Answer{State: state}, nil
-	}
-
-	if err := l.save(r); err != nil {
-		r.withdrawUndo(key)
-		return Answer{}, err
-	}
-	return Answer{term: r.term}, nil
-}
-
-// endUndo stores the decision that permitUndo has permitted, or withdraws it. The write is committed with whatever
-// follows it.
-func (l *Ledger) endUndo(r *reservation, c *Call) error {
-	hasChanged := false
-	switch c.Mode {
-	case Completed:
-		hasChanged = r.decideUndo(codec.UndoIn(&record.Effect{ID: c.EffectID, Result: c.Result}))
-	case Withdrawn:
-		hasChanged = r.withdrawUndo(c.EffectID)
-	}
-
-	if !hasChanged {
-		return nil
-	}
-	return l.save(r)
-}
-
-// beginUndo notes that the handler is about to decide for the undo with this key. If it must not, beginUndo returns the
-// state for the answer.
-func (r *reservation) beginUndo(key string) (state AnswerState) {
-	i := r.undoIndex(key)
+// noteUndo carries out call.Undo. Like an end, it is recorded in a planned stop and after the lease has expired, because
+// the next master has to know of an undo that this one refuses.
+func (l *Ledger) noteUndo(r *reservation, c *call.Undo) Answer {
+	undo := codec.NewUndo(c.Name, c.ID)
+	i := slices.IndexFunc(r.Undos, func(u record.Undo) bool { return u.Key == undo.Key })
 	switch {
-	case i >= 0 && r.Undos[i].Encoded != nil:
-		return AnswerCompleted
+	case r.Stage() == record.StageCancelled:
+		return Answer{State: Cancelled}
 	case i < 0 && len(r.Undos) >= MaxEffects:
-		return Full
+		return Answer{State: Full}
 	case i < 0:
-		i = len(r.Undos)
-		r.Undos = append(r.Undos, record.Undo{Key: key, Order: r.NextOrder()})
+		undo.Order = r.NextOrder()
+		r.Undos = append(r.Undos, undo)
+	case !r.Undos[i].IsDecided(): // Up to 0.14.0, a decision had a start of its own, after which it could be cut off.
+		undo.Order = r.Undos[i].Order
+		undo.Tries += r.Undos[i].Tries
+		r.Undos[i] = undo
 	}
 
-	r.Undos[i].Tries++
-	r.Undos[i].Outer = true
 	r.flagFollowed("")
-	return ""
-}
-
-// decideUndo completes the decision that beginUndo has begun, and reports whether that has changed the record.
-func (r *reservation) decideUndo(decided record.Undo) bool {
-	i := r.undoIndex(decided.Key)
-	if i < 0 || r.Undos[i].Encoded != nil {
-		return false
-	}
-
-	u := &r.Undos[i]
-	u.Name, u.ID = decided.Name, decided.ID
-	u.Encoded = decided.Encoded
-	return true
-}
-
-// withdrawUndo takes beginUndo back, and reports whether that has changed the record.
-func (r *reservation) withdrawUndo(key string) bool {
-	i := r.undoIndex(key)
-	if i < 0 || r.Undos[i].Encoded != nil {
-		return false
-	}
-
-	r.Undos[i].Tries--
-	if r.Undos[i].Tries == 0 {
-		r.Undos = slices.Delete(r.Undos, i, i+1)
-	}
-	return true
-}
-
-func (r *reservation) undoIndex(key string) int {
-	return slices.IndexFunc(r.Undos, func(u record.Undo) bool { return u.Key == key })
+	_ = l.save(r) // The start of the undo writes the record again, and fails in the same way.
+	return Answer{}
 }
 
 // owesUndo reports whether the workflow's message with this id is in flight, and has an undo that has not succeeded
@@ -121,9 +64,9 @@ func checkReplaceable(r *record.Record) error {
 
 // failIfUndoIgnored handles a delivery that wants to end its message although an undo is still to run. It turns that
 // end into a failure, and returns why. Package profiler sends no such end.
-func (r *reservation) failIfUndoIgnored(end *Call) error {
+func (r *reservation) failIfUndoIgnored(end *call.End) error {
 	r.Owed = ""
-	if end.Mode == Failed {
+	if end.Outcome == call.Failed {
 		r.Owed = end.Owed
 		return nil
 	}
@@ -134,7 +77,7 @@ func (r *reservation) failIfUndoIgnored(end *Call) error {
 	}
 
 	err := fmt.Errorf("%w: the handler has not called %q again", delivery.ErrUndoOwed, r.Owed)
-	end.Mode = Failed
+	end.Outcome = call.Failed
 	end.Error = err.Error()
 	return err
 }

@@ -1,6 +1,9 @@
 package ledger
 
-import "github.com/interlok-ha/interlok-ha/internal/message/record"
+import (
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+)
 
 // This file decides which effects have no known outcome when a delivery ends. Only their receivers can say whether they
 // have happened.
@@ -8,12 +11,12 @@ import "github.com/interlok-ha/interlok-ha/internal/message/record"
 // flagUnknown decides at the end of a delivery which effects have an unknown outcome, and sets Effect.Unknown for them.
 // An effect that has failed with an ordinary error counts only if the handler has abandoned it, by calling an undo or
 // by not trying it again in a later delivery. Otherwise the handler may have ignored the failure of an optional effect.
-func (r *reservation) flagUnknown(end *Call) {
+func (r *reservation) flagUnknown(end *call.End) {
 	if !r.Has(record.EffectBegun) && !r.Has(record.EffectFailed) {
 		return
 	}
 
-	isDeclined := end.Mode == Permanent && r.Has(record.EffectPermanent)
+	isDeclined := end.Outcome == call.Permanent && r.Has(record.EffectPermanent)
 	covered := r.CoveredIDs()
 	followsRefusal := false
 	for i := range r.Effects {
@@ -46,4 +49,4 @@ func (r *reservation) flagUnknown(end *Call) {
 // status after a delivery has ended, and package httphook then stores it with a second delivery. That one runs no
 // handler, so it calls no effect. The adapter does not label such a delivery, so it is recognised by its mode and
 // its cut reply.
-func isLateStatus(end *Call) bool { return end.Mode == Permanent && end.Reply.Cut }
+func isLateStatus(end *call.End) bool { return end.Outcome == call.Permanent && end.Reply.Cut }

@@ -3,14 +3,16 @@ package ledger
 import (
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 func TestWithdrawnEffectStaysWithoutOutcome(t *testing.T) {
-	r := reserve(record.Record{Journal: record.Journal{Effects: []record.Effect{{Name: "ship", Tries: 1}}}}, &Call{}, 1)
-	r.beginEffect(&Call{Effect: "ship"})
-	r.endEffect(&Call{Effect: "ship", Mode: Withdrawn})
-	if r.flagUnknown(&Call{Mode: Completed}); len(r.Unknown()) != 1 {
+	journal := record.Journal{Effects: []record.Effect{{Name: "ship", Tries: 1}}}
+	r := reserve(record.Record{Journal: journal}, &call.Begin{}, 1)
+	r.beginEffect(&call.Effect{Name: "ship"})
+	r.endEffect(&call.EffectEnd{Name: "ship", Outcome: call.Withdrawn})
+	if r.flagUnknown(&call.End{Outcome: call.Completed}); len(r.Unknown()) != 1 {
 		t.Errorf("the effects are %+v", r.Effects)
 	}
 }

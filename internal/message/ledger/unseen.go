@@ -1,6 +1,9 @@
 package ledger
 
-import "github.com/interlok-ha/interlok-ha/internal/message/record"
+import (
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+)
 
 // Resume also gets messages that no handler has seen. If the program stores their content only in a handler, Resume
 // finds none, and may end the message without any work. Skipping the source's redelivery would then lose the message,
@@ -11,9 +14,9 @@ const maxEndedUnseen = 100_000
 
 // noteIfEndsUnseen notes a message that Resume ends unseen, and without any effect or inner message. It has to be
 // called for each end of a delivery, before the record has its outcome.
-func (l *Ledger) noteIfEndsUnseen(r *reservation, end *Call) {
+func (l *Ledger) noteIfEndsUnseen(r *reservation, end *call.End) {
 	delete(l.endedUnseen, r.Key)
-	endsWithoutWork := end.Mode != Failed && r.Advanced == 0
+	endsWithoutWork := end.Outcome != call.Failed && r.Advanced == 0
 	if !r.isResumed || !r.IsUnseen() || !endsWithoutWork {
 		return
 	}

@@ -47,7 +47,7 @@ const retryPause = 3 * time.Second
 // producerWaits tracks how long producers have been asking to run without being allowed to.
 type producerWaits struct {
 	mu        sync.Mutex // guards the fields below
-	pending   int        // calls of OpPublish that have no answer yet
+	pending   int        // calls of call.Publish that have no answer yet
 	since     time.Time  // when the wait began
 	refusedAt time.Time  // when a producer was last refused; zero if one could run after that
 }

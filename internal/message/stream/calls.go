@@ -7,9 +7,6 @@ import (
 	"time"
 )
 
-// CallFlag marks a line of the stream as a call, in the field of flags. PROTOCOL.md §12.5 describes such lines.
-const CallFlag = "d"
-
 // maxUnwritten is how many bytes may wait to be written before unimportant calls are dropped.
 const maxUnwritten = 8 << 20
 
@@ -131,6 +128,6 @@ func (c Calls) Post(fields func([]byte) []byte, important bool) {
 
 // appendCall appends the line of a call. The caller holds mu.
 func (s *stream) appendCall(tag int64, fields func([]byte) []byte) {
-	b := append(strconv.AppendInt(s.lines, tag, 10), "\t"+CallFlag+"\t"...)
+	b := append(strconv.AppendInt(s.lines, tag, 10), '\t')
 	s.lines = append(fields(b), '\n')
 }

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"sync"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 )
 
 // A delivery or a fenced step may work only for the rest of the master's lease, as the instance has last stated it. The
@@ -15,9 +17,6 @@ import (
 // leaseInterval is the longest time between two renewals. The advised lease always has 2.2 s left, so the work outlasts
 // a pause of two seconds even if a few renewals are late.
 const leaseInterval = 50 * time.Millisecond
-
-// leaseCall has the fields of the call lease; see PROTOCOL.md §12.5.
-const leaseCall = "lease\t0\t\t\"\"\t\"\"\t\"\"\t\"\"\t0\t"
 
 // LeaseEnd is what one answer says about the end of the lease. That is a range, because the instance has measured the
 // remaining time at some moment between the call and the arrival of its answer.
@@ -115,7 +114,7 @@ func (c Calls) renewLease() {
 // requestLease returns the end of the lease, and the numbers of the deliveries that must not go on.
 func (c Calls) requestLease() (_ LeaseEnd, excluded map[uint64]bool, _ error) {
 	sent := time.Now()
-	left, rest, err := c.Request(func(b []byte) []byte { return append(b, leaseCall...) }, false)
+	left, rest, err := c.Request(func(b []byte) []byte { return call.Append(b, new(call.Lease)) }, false)
 
 	var answer struct{ Excluded []uint64 }
 	if len(rest) > 0 {

@@ -13,7 +13,7 @@ import (
 )
 
 // Protocol is the upgrade that an instance offers in its answers to POST /v1/steps. PROTOCOL.md §12 describes it.
-const Protocol = "interlok-ha-steps/1"
+const Protocol = "interlok-ha-steps/2"
 
 const (
 	answerBufferSize = 64 << 10  // answerBufferSize is the initial size of the buffer for answers.

@@ -40,7 +40,7 @@ func TestAnswersArriveInAnyOrderAndInPieces(t *testing.T) {
 	var results []<-chan error
 	for i, text := range []string{"first", "second"} {
 		results = append(results, request(calls, text))
-		want := fmt.Sprintf("%d\td\t%s\n", i+1, text)
+		want := fmt.Sprintf("%d\t%s\n", i+1, text)
 		if line, err := lines.ReadString('\n'); line != want {
 			t.Errorf("the line is %q with the error %v, want %q", line, err, want)
 		}

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -43,7 +44,7 @@ func Open(ctx context.Context, adapter string, step *profiler.Step) (*Workflow, 
 
 	// The context of ha.Config.Work has ledger.HandoverKey. With any other context, the program may be on a slave.
 	caller, _ := step.ForAdapter().Dial(ctx) // Prepare has already checked the error.
-	if s, ok := caller.(*ledger.Session); ok && s.IsOnSlave() && ctx.Value(ledger.HandoverKey{}) == nil {
+	if s := caller.Session; s != nil && s.IsOnSlave() && ctx.Value(ledger.HandoverKey{}) == nil {
 		return nil, errOnSlave
 	}
 
@@ -98,15 +99,16 @@ func (w *Workflow) logPanic(text, id string, v any) {
 	w.Log.Error(w.adapter+": "+text, "id", id, "panic", v, "stack", string(debug.Stack()))
 }
 
-// report sends a call about the workflow to the instance, also after the end of ctx. It ignores errors.
-func (w *Workflow) report(ctx context.Context, c ledger.Call) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), Pause(1)) // A slave would wait for mastership.
-	defer cancel()
+// reportContext returns the context for a report to the instance, which is sent also after the end of ctx.
+func reportContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithoutCancel(ctx), Pause(1)) // A slave would wait for mastership.
+}
 
-	c.Workflow = w.step.Name()
-	if caller, err := w.step.ForAdapter().Dial(ctx); err == nil {
-		_, _ = caller.Call(c)
-	}
+// notify sends a notice to the instance, also after the end of ctx. It ignores errors.
+func (w *Workflow) notify(ctx context.Context, n call.Notice) {
+	ctx, cancel := reportContext(ctx)
+	defer cancel()
+	_ = w.step.ForAdapter().Notify(ctx, n)
 }
 
 // IsFinal reports whether an error of [Workflow.Try] means that the message has failed for good.

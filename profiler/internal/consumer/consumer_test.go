@@ -10,18 +10,22 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
 type master struct {
-	ledger *ledger.Ledger
-	log    strings.Builder
+	ledger  *ledger.Ledger
+	notices notices.Board
+	log     strings.Builder
 }
 
 func (m *master) Ledger() *ledger.Ledger   { return m.ledger }
+func (m *master) Notices() *notices.Board  { return &m.notices }
 func (m *master) Observe([]profiler.Event) {}
 
 func open(t *testing.T) (*Workflow, *master) {
@@ -56,17 +60,17 @@ func TestFailureLastsUntilTheSourceIsRead(t *testing.T) {
 		s := w.Source([]string{"kafka:9092"})
 		for i, step := range []struct {
 			err  error
-			mode ledger.Mode
+			mode call.SourceState
 			age  time.Duration
 		}{
-			{Missing("the topic", false), ledger.Waiting, 0},
-			{errors.New("refused"), ledger.Failed, 0},
-			{Missing("the topic", true), ledger.Failed, time.Minute},
-			{nil, ledger.Reading, 0},
-			{errors.New("refused"), ledger.Failed, 0},
+			{Missing("the topic", false), call.Waiting, 0},
+			{errors.New("refused"), call.Unreadable, 0},
+			{Missing("the topic", true), call.Unreadable, time.Minute},
+			{nil, call.Reading, 0},
+			{errors.New("refused"), call.Unreadable, 0},
 		} {
 			s.Report(t.Context(), step.err)
-			if got := m.ledger.Sources()[0]; got.Mode != step.mode || time.Since(got.Since) != step.age {
+			if got := m.notices.Sources()[0]; got.State != step.mode || time.Since(got.Since) != step.age {
 				t.Errorf("report %d is %+v", i, got)
 			}
 			time.Sleep(time.Minute)
@@ -78,7 +82,7 @@ func TestReportShowsNoCredentials(t *testing.T) {
 	w, m := open(t)
 	s := w.Source([]string{"nats://shop:secret@secret@a:4222", "secret@b:4222"})
 	s.Report(t.Context(), errors.New(`get "https://c/token?key=secret": refused`))
-	got := m.ledger.Sources()[0]
+	got := m.notices.Sources()[0]
 	if got.Brokers != "nats://a:4222, b:4222" || got.Error != `get "https://c/token": refused` {
 		t.Errorf("the report is %+v", got)
 	}

@@ -3,6 +3,7 @@ package consumer
 import (
 	"context"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
@@ -10,5 +11,11 @@ import (
 // ReportExhausted reports a message whose last delivery could not begin, so that the status names it. It ignores
 // errors, so the caller has to log the message too.
 func (w *Workflow) ReportExhausted(ctx context.Context, id string, why error) {
-	w.report(ctx, ledger.Call{Op: ledger.OpExhausted, Message: id, Error: record.Cut(why.Error(), ledger.MaxError)})
+	ctx, cancel := reportContext(ctx)
+	defer cancel()
+
+	c := call.Exhausted{Workflow: w.step.Name(), Message: id, Error: record.Cut(why.Error(), ledger.MaxError)}
+	if caller, err := w.step.ForAdapter().Dial(ctx); err == nil {
+		_, _ = caller.Call(&c)
+	}
 }

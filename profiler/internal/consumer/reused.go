@@ -5,7 +5,7 @@ import (
 	"hash/maphash"
 	"sync"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 )
 
 // This file notices that a sender has used one id for two payloads. The second message stays a duplicate, and is only
@@ -85,5 +85,5 @@ func (w *Workflow) CheckSkipped(ctx context.Context, done *Payloads, id string, 
 	w.Log.Warn(w.adapter+": a message was skipped as a duplicate, although its payload differs from that of the "+
 		"first one with its id; let the sender give each message its own id, or set Options.ID", "id", id)
 
-	w.report(ctx, ledger.Call{Op: ledger.OpMistake, Mode: ledger.ReusedID, Message: id})
+	w.notify(ctx, &call.Mistake{Kind: call.ReusedID, Workflow: w.step.Name(), Message: id})
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -69,26 +70,26 @@ func TestWhatAReportLogsAndSends(t *testing.T) {
 			after  time.Duration
 			err    error
 			logged string
-			sent   ledger.Mode
+			sent   call.SourceState
 		}{
-			{0, nil, "", ledger.Reading},
+			{0, nil, "", call.Reading},
 			{time.Second, nil, "", ""},
-			{CheckInterval, nil, "", ledger.Reading},
-			{0, refused, "WARN", ledger.Failed},
-			{time.Second, refused, "", ledger.Failed},
-			{logInterval, refused, "WARN", ledger.Failed},
-			{0, ErrAbsent, "WARN", ledger.Absent},
-			{0, nil, "INFO", ledger.Reading},
+			{CheckInterval, nil, "", call.Reading},
+			{0, refused, "WARN", call.Unreadable},
+			{time.Second, refused, "", call.Unreadable},
+			{logInterval, refused, "WARN", call.Unreadable},
+			{0, ErrAbsent, "WARN", call.Absent},
+			{0, nil, "INFO", call.Reading},
 		} {
 			time.Sleep(step.after)
 			s.Report(t.Context(), step.err)
 			var logged string
-			var sent ledger.Mode
+			var sent call.SourceState
 			for _, line := range strings.Split(m.log.String(), "level=")[1:] {
 				logged += strings.Fields(line)[0]
 			}
-			for _, source := range m.ledger.Sources() {
-				sent += source.Mode
+			for _, source := range m.notices.Sources() {
+				sent += source.State
 			}
 			if logged != step.logged || sent != step.sent {
 				t.Errorf("report %d has logged %q and sent %q", i, logged, sent)
@@ -110,7 +111,7 @@ func TestOnlyASourceThatIsReadHasAdvice(t *testing.T) {
 	s.Describe(Advice{Cause: "raise it"}, time.Hour)
 	for err, want := range map[error]string{nil: "raise it", ErrAbsent: ""} {
 		s.Report(t.Context(), err)
-		if got := m.ledger.Sources()[0]; got.Advice != want || m.ledger.Redelivery("orders") != time.Hour {
+		if got := m.notices.Sources()[0]; got.Advice != want || m.notices.Redelivery("orders") != time.Hour {
 			t.Errorf("after %v the report is %+v", err, got)
 		}
 	}

@@ -9,7 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
@@ -20,7 +22,7 @@ const (
 	// CheckTimeout limits one check.
 	CheckTimeout = 10 * time.Second
 	// MaxAdvice is how many bytes of advice the status shows.
-	MaxAdvice = ledger.MaxSourceError
+	MaxAdvice = notices.MaxSourceError
 
 	// logInterval is how often a lasting error is logged.
 	logInterval = 30 * time.Second
@@ -40,12 +42,13 @@ var lastSource atomic.Uint64
 type Source struct {
 	workflow *Workflow
 	number   uint64
-	brokers  string
+	// Either brokers or folder is set.
+	brokers, folder string
 	// clean prepares the text of an error for the log and the status, and cuts it to limit bytes.
 	clean func(text string, limit int) string
 
-	// mode is the mode of the latest report, such as ledger.Reading, and since is when that mode began.
-	mode  ledger.Mode
+	// state is the state of the latest report, such as call.Reading, and since is when that state began.
+	state call.SourceState
 	since time.Time
 	// sent and logged are the times of the latest call to the instance, and of the latest warning.
 	sent, logged time.Time
@@ -65,8 +68,7 @@ func (w *Workflow) Source(brokers []string) *Source {
 // Folder is like Source for a folder. Its errors are not redacted, because the id of a file looks like a password
 // before a host.
 func (w *Workflow) Folder(dir string) *Source {
-	address := record.Cut(ledger.FolderScheme+dir, ledger.MaxName)
-	return &Source{workflow: w, number: lastSource.Add(1), brokers: address, clean: record.Cut}
+	return &Source{workflow: w, number: lastSource.Add(1), folder: record.Cut(dir, ledger.MaxName), clean: record.Cut}
 }
 
 // Advice is what the status says about a source that can be read.
@@ -95,23 +97,23 @@ func (s *Source) Report(ctx context.Context, err error) {
 	}
 
 	now := time.Now()
-	mode := ledger.Reading
+	state := call.Reading
 	text := ""
 	if err != nil {
-		mode = ledger.Failed
-		text = s.clean(err.Error(), ledger.MaxSourceError)
+		state = call.Unreadable
+		text = s.clean(err.Error(), notices.MaxSourceError)
 	}
 	if errors.Is(err, ErrAbsent) {
-		mode = ledger.Absent
+		state = call.Absent
 	} else if errors.Is(err, ErrAwaited) {
-		mode = ledger.Waiting
+		state = call.Waiting
 	}
 
-	if mode != s.mode {
-		if err == nil && s.mode != "" {
-			s.workflow.Log.Info(s.workflow.adapter+": the source can be read now", "brokers", s.brokers)
+	if state != s.state {
+		if err == nil && s.state != "" {
+			s.workflow.Log.Info(s.workflow.adapter+": the source can be read now", "brokers", s.address())
 		}
-		s.mode = mode
+		s.state = state
 		s.since = now
 		s.sent = time.Time{}
 		s.logged = time.Time{}
@@ -119,35 +121,42 @@ func (s *Source) Report(ctx context.Context, err error) {
 
 	if err != nil && now.Sub(s.logged) >= logInterval {
 		s.logged = now
-		s.workflow.Log.Warn(s.workflow.adapter+": the source cannot be read", "brokers", s.brokers, "error", text)
+		s.workflow.Log.Warn(s.workflow.adapter+": the source cannot be read", "brokers", s.address(), "error", text)
 	}
 
 	// An unchanged state is sent again, because the instance forgets it if the program's stream breaks.
 	if err != nil || now.Sub(s.sent) >= CheckInterval {
 		s.sent = now
-		c := ledger.Call{Mode: mode, Error: text, Redelivery: s.redelivery, Lasted: now.Sub(s.since)}
+		c := call.Source{State: state, Error: text, Redelivery: s.redelivery, Lasted: now.Sub(s.since)}
 		if err == nil {
-			c.Count = s.waitingFiles
+			c.WaitingFiles = s.waitingFiles
 			c.Advice = record.Cut(s.advice.Cause, MaxAdvice)
 			c.Remedy = record.Cut(s.advice.Remedy, MaxAdvice)
 		}
-		s.send(ctx, c)
+		s.send(ctx, &c)
 	}
 }
 
 // Close removes the source from the status of the instance, together with any error that it has reported.
-func (s *Source) Close(ctx context.Context) { s.send(ctx, ledger.Call{Mode: ledger.Withdrawn}) }
+func (s *Source) Close(ctx context.Context) {
+	_ = s.workflow.step.ForAdapter().Notify(ctx, &call.SourceEnd{Consumer: s.number}) // See send.
+}
 
 // send passes a report to the instance, and ignores errors. After an error, only the log has the report.
-func (s *Source) send(ctx context.Context, c ledger.Call) {
-	c.Op = ledger.OpSource
-	c.Delivery = s.number
+func (s *Source) send(ctx context.Context, c *call.Source) {
+	c.Consumer = s.number
 	c.Workflow = s.workflow.step.Name()
 	c.Brokers = s.brokers
+	c.Folder = s.folder
+	_ = s.workflow.step.ForAdapter().Notify(ctx, c)
+}
 
-	if caller, err := s.workflow.step.ForAdapter().Dial(ctx); err == nil {
-		_, _ = caller.Call(c)
+// address names the source in the log.
+func (s *Source) address() string {
+	if s.folder != "" {
+		return "file://" + s.folder
 	}
+	return s.brokers
 }
 
 // Missing returns the error for a topic, partition or stream that does not exist.

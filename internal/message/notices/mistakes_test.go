@@ -1,4 +1,4 @@
-package ledger_test
+package notices
 
 import (
 	"fmt"
@@ -7,23 +7,19 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 )
 
 func TestEachNameOfAnEffectKeepsItsMistake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := ledger.New(new(memory.Cluster).Promote(false))
-		s := l.NewSession()
-		defer s.Close()
-
+		var b Board
 		fail := func(effect string) {
-			s.Post(ledger.Call{Op: ledger.OpMistake, Mode: ledger.FailedEffect, Workflow: "orders", Effect: effect})
+			mustNote(t, b.Open(), &call.Mistake{Kind: call.FailedEffect, Workflow: "orders", Effect: effect})
 		}
 		wantEffects := func(want ...string) {
 			t.Helper()
 			var got []string
-			for _, m := range l.Mistakes() {
+			for _, m := range b.Mistakes() {
 				got = append(got, m.Effect)
 			}
 			if !slices.Equal(got, want) {

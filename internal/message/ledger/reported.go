@@ -1,8 +1,6 @@
 package ledger
 
 import (
-	"time"
-
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
@@ -10,25 +8,7 @@ import (
 // A file that has failed permanently leaves no record in flight, and perhaps none at all. So its consumer counts such
 // files in its folder. It leaves out those that the status reports anyway, which only the ledger can list.
 
-const (
-	// OpReported lists the ids of the messages of Call.Workflow that are in flight, or that the status reports although
-	// they have ended.
-	OpReported Op = "reported"
-	// OpFailedFiles says that the folder of the consumer Call.Delivery has Call.Count failed files. The newest has the
-	// id Call.Message, and has been there for Call.Lasted.
-	OpFailedFiles Op = "failed-files"
-)
-
-// FailedFiles describes the files that have lately entered the folder "error", and that the status reports in no other
-// way.
-type FailedFiles struct {
-	Count int
-	// Newest is the id of the file that has entered last, at the time Entered.
-	Newest  string
-	Entered time.Time
-}
-
-// listReported carries out OpReported. If the answer would be too long, it omits messages that are only in flight.
+// listReported carries out call.Reported. If the answer would be too long, it omits messages that are only in flight.
 func (l *Ledger) listReported(workflow string) (a Answer) {
 	size := 0
 	add := func(key, of string) {
@@ -83,17 +63,4 @@ func (l *Ledger) keysInFlight(workflow string) (aside, active []string) {
 		}
 	}
 	return aside, active
-}
-
-// noteFailedFiles carries out OpFailedFiles. It ignores a consumer that has not begun to report, or has ended.
-func (s *Session) noteFailedFiles(c *Call) {
-	l := s.ledger
-	l.store.Lock()
-	defer l.store.Unlock()
-
-	key := sourceKey{s, c.Delivery}
-	if source, isKnown := l.sources[key]; isKnown {
-		source.FailedFiles = FailedFiles{Count: c.Count, Newest: c.Message, Entered: time.Now().Add(-c.Lasted)}
-		l.sources[key] = source
-	}
 }

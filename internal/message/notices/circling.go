@@ -1,4 +1,4 @@
-package ledger
+package notices
 
 import (
 	"cmp"
@@ -6,15 +6,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
-// This file counts the messages that have failed for good, and that keep coming back from a poison topic. They are
-// neither stored nor replicated, because the program reports each lap.
-
-// OpCircling says that Call.Message of Call.Workflow has come back from the poison topic Call.Error, after a lap of
-// Call.Took. With the mode Withdrawn, it says that the message has succeeded.
-const OpCircling Op = "circling"
+// This file counts the messages that have failed for good, and that keep coming back from a poison topic.
 
 // maxCircling limits the circling messages that are counted in all workflows together.
 const maxCircling = 10_000
@@ -36,37 +32,34 @@ type lap struct {
 	took  time.Duration
 }
 
-// noteLap carries out OpCircling.
-func (l *Ledger) noteLap(c *Call) {
-	l.store.Lock()
-	defer l.store.Unlock()
-
-	key := lapKey{c.Workflow, c.Message}
-	delete(l.laps, key)
-	if c.Mode == Withdrawn || len(l.laps) >= maxCircling {
+// noteLap keeps the latest lap of a message. The caller holds b.mu.
+func (b *Board) noteLap(n *call.Circling) {
+	key := lapKey{n.Workflow, n.Message}
+	delete(b.laps, key)
+	if len(b.laps) >= maxCircling {
 		return
 	}
 
-	if l.laps == nil {
-		l.laps = map[lapKey]lap{}
+	if b.laps == nil {
+		b.laps = map[lapKey]lap{}
 	}
-	l.laps[key] = lap{topic: record.Cut(c.Error, MaxName), ended: time.Now(), took: c.Took}
+	b.laps[key] = lap{topic: record.Cut(n.Topic, record.MaxName), ended: time.Now(), took: n.Lap}
 }
 
 // Circles returns the workflows that have circling messages, sorted by name.
-func (l *Ledger) Circles() []Circle {
-	l.store.Lock()
-	defer l.store.Unlock()
+func (b *Board) Circles() []Circle {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 
 	// Nobody reports a message that was removed from the broker, so it counts until it is a minute late for its second
 	// lap. A lap gets longer when messages join the circle, because each of them pauses for up to a second.
-	pauses := time.Duration(len(l.laps)) * time.Second
-	maps.DeleteFunc(l.laps, func(_ lapKey, last lap) bool {
+	pauses := time.Duration(len(b.laps)) * time.Second
+	maps.DeleteFunc(b.laps, func(_ lapKey, last lap) bool {
 		return time.Since(last.ended) >= time.Minute+2*max(last.took, pauses)
 	})
 
 	circles := map[string]Circle{}
-	for key, last := range l.laps {
+	for key, last := range b.laps {
 		circle := circles[key.workflow]
 		if circle.Count == 0 || key.id < circle.ID {
 			circle = Circle{Workflow: key.workflow, Count: circle.Count, ID: key.id, Topic: last.topic}

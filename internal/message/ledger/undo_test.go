@@ -1,0 +1,32 @@
+package ledger_test
+
+import (
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+)
+
+// Release 0.14.0 and the earlier ones stored the start of a decision, and could be cut off after it.
+func TestUndoWhoseDecisionWasCutOffIsDecidedInItsPlace(t *testing.T) {
+	var cluster memory.Cluster
+	store := cluster.Promote(false)
+	left := record.New(record.Delivery, "o-17", "orders", record.StageActive)
+	left.Undos = []record.Undo{{Key: codec.UndoKey("refund", ""), Tries: 1}}
+	if err := store.Save(&left); err != nil {
+		t.Fatal(err)
+	}
+
+	s := ledger.New(store).NewSession()
+	if a := must(s.Call(&call.Begin{Workflow: "orders", Message: "o-17"})); len(a.Undos) > 0 {
+		t.Errorf("the delivery begins with the undos %v, want none", a.Undos)
+	}
+
+	must(s.Call(&call.Undo{Name: "refund"}))
+	if r := cluster.Records()[0]; len(r.Undos) != 1 || r.OwedUndo() != "refund" {
+		t.Errorf("the record has the undos %+v, want only refund", r.Undos)
+	}
+}
