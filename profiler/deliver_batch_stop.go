@@ -11,8 +11,8 @@ import (
 // others, and the next master repeats the effects that they had in progress. So the refusal waits for those effects.
 
 // countInOuter changes the count of inner effects in progress, in each attempt that surrounds this one.
-func (a *attempt) countInOuter(n int) {
-	for outer := a.outer; outer != nil; outer = outer.outer {
+func (d *deliveryFacts) countInOuter(n int) {
+	for outer := d.outer; outer != nil; outer = outer.outer {
 		outer.addInnerEffects(n)
 	}
 }
@@ -21,8 +21,8 @@ func (a *attempt) countInOuter(n int) {
 func (a *attempt) addInnerEffects(n int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	remaining := a.inner.addEffects(n)
-	if remaining == 0 || n == 0 {
+	a.inner.addEffects(n)
+	if !a.inner.hasEffects() {
 		a.idle.Broadcast()
 	}
 }
@@ -40,18 +40,7 @@ func (a *attempt) awaitInnerEffects(ctx context.Context) {
 
 	wait, cancel := context.WithDeadline(ctx, a.endOfInnerWait(ctx))
 	defer cancel()
-	context.AfterFunc(wait, func() { a.addInnerEffects(0) }) // wakes the loop below
-
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for a.inner.hasEffects() && wait.Err() == nil {
-		a.idle.Wait()
-	}
-}
-
-// handlerCanCancel reports whether the handler has derived ctx in a way that lets it cancel ctx.
-func (a *attempt) handlerCanCancel(ctx context.Context) bool {
-	return ctx.Done() != nil && ctx.Done() != a.Done()
+	a.waitWhile(wait, a.inner.hasEffects)
 }
 
 // endOfInnerWait returns until when a refusal may wait, or the zero time outside a planned stop. An effect may itself

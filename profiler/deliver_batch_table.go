@@ -1,6 +1,9 @@
 package profiler
 
-import "time"
+import (
+	"sync/atomic"
+	"time"
+)
 
 // innerTable has the state of an attempt's inner deliveries, which are the calls of Deliver by its handler. The
 // attempt's mutex guards it.
@@ -14,6 +17,8 @@ type innerTable struct {
 	waitEnd time.Time
 	// progressAt is when a completed inner delivery was last reported to the ledger.
 	progressAt time.Time
+	// isAnnounced says that the ledger knows that there is an inner delivery. It needs no lock.
+	isAnnounced atomic.Bool
 }
 
 // unfinishedInner describes the last delivery of an inner message, which has failed.
@@ -55,11 +60,8 @@ func (t *innerTable) hasRefused() bool {
 	return false
 }
 
-// addEffects changes the count of the effects in progress, and returns the new count.
-func (t *innerTable) addEffects(n int) int {
-	t.effects += n
-	return t.effects
-}
+// addEffects changes the count of the effects in progress.
+func (t *innerTable) addEffects(n int) { t.effects += n }
 
 // hasEffects reports whether an inner delivery has an effect in progress.
 func (t *innerTable) hasEffects() bool { return t.effects > 0 }
@@ -83,4 +85,13 @@ func (t *innerTable) noteProgress() (isDue bool) {
 		t.progressAt = time.Now()
 	}
 	return isDue
+}
+
+// announce calls report, unless an earlier call of it has returned. So a parallel inner delivery cannot overtake the
+// report.
+func (t *innerTable) announce(report func()) {
+	if !t.isAnnounced.Load() {
+		report()
+		t.isAnnounced.Store(true)
+	}
 }

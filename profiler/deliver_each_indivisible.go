@@ -14,7 +14,7 @@ var errIndivisible = errors.New("it cannot run inside folder.Produce, whose file
 // awaitIndivisible waits until no indivisible effect runs, so that Each may begin. With the handler's context, a call
 // inside such an effect looks like one in a parallel goroutine. But its effect cannot end, so that call gets an error.
 func (a *attempt) awaitIndivisible(ctx context.Context) error {
-	if a.indivisible.Load() == 0 {
+	if !a.effects.hasIndivisible() {
 		return nil
 	}
 	if a.inEffect(ctx) {
@@ -23,15 +23,8 @@ func (a *attempt) awaitIndivisible(ctx context.Context) error {
 
 	wait, cancel := context.WithTimeout(ctx, maxEffectWait)
 	defer cancel()
-	context.AfterFunc(wait, func() { a.addPermitted(0) }) // wakes the loop below
-
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for a.indivisible.Load() > 0 {
-		if wait.Err() != nil {
-			return errors.Join(errIndivisible, ctx.Err())
-		}
-		a.idle.Wait()
+	if a.waitWhile(wait, a.effects.hasIndivisible) {
+		return errors.Join(errIndivisible, ctx.Err())
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func (a *attempt) tryPart(ctx context.Context, it *item, fn func(ctx context.Con
 	a.mu.Lock()
 	rejection := a.effects.outcome(e.effectName).Error
 	awaitsUndo := a.undos.awaitsCall()
-	hasEnded := a.ended
+	hasEnded := a.gate.handlerHasReturned()
 	a.mu.Unlock()
 
 	switch {
@@ -108,7 +108,7 @@ func (a *attempt) giveUpIfPartIncomplete(err error) error {
 	err = errors.New(textOf(err))
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.giveUp(err)
+	a.gate.giveUp(err)
 	return err
 }
 

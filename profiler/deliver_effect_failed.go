@@ -40,6 +40,9 @@ type failedEffects struct {
 	lastEffect, lastInner int
 }
 
+// now returns the value of the clock.
+func (f *failedEffects) now() int { return f.clock }
+
 // note records the end of a call. failed.err is nil unless the call needs another try. An effect that is skipped
 // succeeds too, so that a fallback from an earlier delivery still counts.
 func (f *failedEffects) note(failed failedEffect, succeeded bool) {
@@ -84,9 +87,6 @@ func (f *failedEffects) unanswered(isPermanent bool) (_ failedEffect, ok bool) {
 	return failedEffect{}, false
 }
 
-// infersOutcome reports whether the adapter of the message judges the handler by its response.
-func (a *attempt) infersOutcome() bool { return a.exchange != nil && a.exchange.InfersOutcome }
-
 // noteFailure records that the call with ctx has not succeeded. err is its error, or nil during a panic.
 func (e *effect) noteFailure(ctx context.Context, err error) {
 	if !IsPermanent(err) {
@@ -107,7 +107,7 @@ func noteInvalidCall(ctx context.Context, n effectName, err error) {
 	p := subtask{name: record.Cut(n.name, ledger.MaxName), id: n.id}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.failedEffects.note(failedEffect{p, err, a.failedEffects.clock + 1}, false)
+	a.failedEffects.note(failedEffect{p, err, a.failedEffects.now() + 1}, false)
 }
 
 // noteEffectEnd records the end of Effect, Undo or Each, if the adapter needs that. The caller holds a.mu.
@@ -118,7 +118,7 @@ func (a *attempt) noteEffectEnd(e *effect, succeeded bool) {
 
 	// A handler may race two receivers, and cancel the slower one. The winner is then the fallback, although it has
 	// ended first.
-	at := a.failedEffects.clock + 1
+	at := a.failedEffects.now() + 1
 	if e.isCalledOff {
 		at = e.enteredAt
 	}
@@ -140,7 +140,7 @@ func (a *attempt) noteInnerEnd(ctx context.Context, p subtask, err error) {
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.failedEffects.note(failedEffect{p, err, a.failedEffects.clock + 1}, succeeded)
+	a.failedEffects.note(failedEffect{p, err, a.failedEffects.now() + 1}, succeeded)
 }
 
 // unlessEffectFailed returns the error with which a request ends, given the one that its response stands for. A failed

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"strings"
+	"sync/atomic"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
@@ -34,6 +35,12 @@ type effectTable struct {
 	running int
 	// permitted counts those of the running calls that the ledger has permitted.
 	permitted int
+	// indivisible counts the running effects outside of parts whose results embed delivery.Indivisible. It needs no
+	// lock.
+	indivisible atomic.Int32
+
+	// misfits has the stored results that the handler could not decode.
+	misfits map[effectName]*misfit
 }
 
 // enter registers that a call begins.
@@ -71,6 +78,30 @@ func (t *effectTable) addPermitted(n int) { t.permitted += n }
 
 // hasPermitted reports whether the function of an effect is running.
 func (t *effectTable) hasPermitted() bool { return t.permitted > 0 }
+
+// addIndivisible changes the count of the running effects that are indivisible.
+func (t *effectTable) addIndivisible(n int32) { t.indivisible.Add(n) }
+
+// hasIndivisible reports whether an indivisible effect is running.
+func (t *effectTable) hasIndivisible() bool { return t.indivisible.Load() > 0 }
+
+// noteMisfit records that the stored result of an effect could not be decoded.
+func (t *effectTable) noteMisfit(n effectName, m *misfit) {
+	if t.misfits == nil {
+		t.misfits = map[effectName]*misfit{}
+	}
+	t.misfits[n] = m
+}
+
+// unreadMisfit returns the misfit of an effect that is neither being called nor has succeeded since, or nil.
+func (t *effectTable) unreadMisfit() *misfit {
+	for n, m := range t.misfits {
+		if !t.isTaken(n) {
+			return m
+		}
+	}
+	return nil
+}
 
 // outcome returns the outcome of an effect that must not run again, or the zero value.
 func (t *effectTable) outcome(n effectName) ledger.Result { return t.results[n] }

@@ -62,21 +62,21 @@ func noteIfLate(ctx context.Context, name string, err error) {
 }
 
 // noteDone records that the message or the part to which late belongs has succeeded.
-func (a *attempt) noteDone(late *lateEffect) {
+func (d *deliveryFacts) noteDone(late *lateEffect) {
 	late.isDone.Store(true)
 	if late.name.Load() != nil {
-		a.reportLate(late)
+		d.reportLate(late)
 	}
 }
 
 // reportLate reports a late effect to the log and the instance, unless the workflow has done so recently.
-func (a *attempt) reportLate(late *lateEffect) {
+func (d *deliveryFacts) reportLate(late *lateEffect) {
 	name := late.name.Swap(nil)
 	if name == nil { // Another goroutine reports it.
 		return
 	}
 
-	s := a.workflow
+	s := d.workflow
 	omitted, isDue := s.profiler.deliveries.lateReports.admit(s.name, math.MaxInt)
 	if !isDue {
 		return
@@ -84,8 +84,8 @@ func (a *attempt) reportLate(late *lateEffect) {
 
 	slog.Warn("profiler: an effect never runs, because it was called after its handler or part had succeeded; "+
 		"wait for its goroutine, or start a durable workflow before you answer",
-		"workflow", s.name, "id", a.id, "effect", *name, "omitted", omitted)
-	a.reportMistake(call.LateEffect, *name, "")
+		"workflow", s.name, "id", d.id, "effect", *name, "omitted", omitted)
+	d.reportMistake(call.LateEffect, *name, "")
 }
 
 // strayReports limits the rate of reportStray. It belongs to the process, because a stray effect has no profiler.
@@ -138,11 +138,11 @@ func (l *lateReports) admit(name string, maxNames int) (omitted int, isDue bool)
 }
 
 // reportMistake informs the instance of a mistake of the handler. path is empty unless the mistake concerns a file.
-func (a *attempt) reportMistake(kind call.MistakeKind, effect, path string) {
-	a.workflow.profiler.notify(&call.Mistake{
+func (d *deliveryFacts) reportMistake(kind call.MistakeKind, effect, path string) {
+	d.workflow.profiler.notify(&call.Mistake{
 		Kind:     kind,
-		Workflow: a.workflow.name,
-		Message:  a.id,
+		Workflow: d.workflow.name,
+		Message:  d.id,
 		Effect:   effect,
 		Path:     record.Cut(path, ledger.MaxError),
 	})

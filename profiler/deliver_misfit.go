@@ -25,27 +25,6 @@ type misfit struct {
 	text string
 }
 
-// misfits has the stored results that one attempt could not decode. The attempt's mutex guards it.
-type misfits struct{ byEffect map[effectName]*misfit }
-
-// note records that the result of an effect could not be decoded.
-func (s *misfits) note(n effectName, m *misfit) {
-	if s.byEffect == nil {
-		s.byEffect = map[effectName]*misfit{}
-	}
-	s.byEffect[n] = m
-}
-
-// unread returns the misfit of an effect that is neither being called nor has succeeded since, or nil.
-func (s *misfits) unread(effects *effectTable) *misfit {
-	for n, m := range s.byEffect {
-		if !effects.isTaken(n) {
-			return m
-		}
-	}
-	return nil
-}
-
 // noteMisfit remembers why the stored result of an effect could not be decoded as t, and returns the error for that.
 func (a *attempt) noteMisfit(n effectName, t reflect.Type, why error) error {
 	what := fmt.Sprintf("profiler: the stored result of the effect %q does not fit the type %v", n.name, t)
@@ -53,7 +32,7 @@ func (a *attempt) noteMisfit(n effectName, t reflect.Type, why error) error {
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.misfits.note(n, m)
+	a.effects.noteMisfit(n, m)
 	return m.err
 }
 
@@ -81,7 +60,7 @@ func withoutValue(err error, t reflect.Type) string {
 func (a *attempt) unreadMisfit() *misfit {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.misfits.unread(&a.effects)
+	return a.effects.unreadMisfit()
 }
 
 // reportMisfit logs a result that the handler could not read, and adds it to the error with which the delivery ends.

@@ -2,7 +2,6 @@ package profiler
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -59,11 +58,6 @@ func (a *attempt) noteSubtask(ctx context.Context, p subtask, err error) {
 	} else {
 		a.failed.forget(p)
 	}
-}
-
-// cancelledByHandler reports whether ctx has been cancelled although the attempt goes on.
-func (a *attempt) cancelledByHandler(ctx context.Context) bool {
-	return errors.Is(ctx.Err(), context.Canceled) && a.Err() == nil
 }
 
 // unlessSubtaskFailed returns err, but without the mark of [Permanent] if err is joined with the error of an effect or

@@ -26,6 +26,17 @@ type runHistory struct {
 	previous *runEnd
 }
 
+// noteCall records that the handler makes a call outside of other effects.
+func (h *runHistory) noteCall(n effectName) {
+	if h.leastEffect == "" || n.name < h.leastEffect {
+		h.leastEffect = n.name
+	}
+	h.postponed = slices.DeleteFunc(h.postponed, func(other effectName) bool { return other == n })
+}
+
+// postpone records that an interruption has refused a call.
+func (h *runHistory) postpone(n effectName) { h.postponed = append(h.postponed, n) }
+
 // runEnd describes a run that has reached the end of the handler.
 type runEnd struct {
 	err   error
@@ -39,18 +50,13 @@ type runEnd struct {
 // rehearseCall records a call outside of other effects, and interrupts the run at it if that is due. The caller holds
 // a.mu.
 func (a *attempt) rehearseCall(n effectName) {
-	if a.rehearsal == nil || a.refusalErr != nil {
+	if a.rehearsal == nil || a.gate.whyRefused() != nil {
 		return
 	}
 
-	h := &a.rehearsal.history
-	if h.leastEffect == "" || n.name < h.leastEffect {
-		h.leastEffect = n.name
-	}
-
-	h.postponed = slices.DeleteFunc(h.postponed, func(other effectName) bool { return other == n })
+	a.rehearsal.history.noteCall(n)
 	if a.interruptIfDue(0) && !a.effects.hasOutcome(n) {
-		h.postponed = append(h.postponed, n)
+		a.rehearsal.history.postpone(n)
 	}
 }
 

@@ -32,42 +32,34 @@ func (s *Step) reportWarning(text string) {
 
 // warnOnceInRehearsal warns once for each workflow and cause. The effect is a part of the cause, so that an innocent
 // warning does not hide the mistake of another handler in the same workflow.
-func (a *attempt) warnOnceInRehearsal(kind, effect, text string) {
-	if a.workflow.isNewCause(kind + ":" + effect) {
-		a.warnInRehearsal(text)
+func (d *deliveryFacts) warnOnceInRehearsal(kind, effect, text string) {
+	if d.workflow.isNewCause(kind + ":" + effect) {
+		d.warnInRehearsal(text)
 	}
 }
 
-func (a *attempt) warnInRehearsal(text string) {
-	a.logRehearsal(slog.LevelWarn, text)
-	a.workflow.reportWarning(text)
+func (d *deliveryFacts) warnInRehearsal(text string) {
+	d.logRehearsal(slog.LevelWarn, text)
+	d.workflow.reportWarning(text)
 }
 
 // reportOmission keeps the summary from counting the message as wholly rehearsed.
-func (a *attempt) reportOmission(text string) {
-	a.workflow.profiler.notify(&call.RehearsalOmission{Delivery: a.number, Text: record.Cut(text, ledger.MaxError)})
+func (d *deliveryFacts) reportOmission(text string) {
+	d.workflow.profiler.notify(&call.RehearsalOmission{Delivery: d.number, Text: record.Cut(text, ledger.MaxError)})
 }
 
 // warnOfOmission warns that the rehearsal of this message goes no further.
-func (a *attempt) warnOfOmission(text string) {
-	a.warnInRehearsal(text)
-	a.reportOmission(text)
+func (d *deliveryFacts) warnOfOmission(text string) {
+	d.warnInRehearsal(text)
+	d.reportOmission(text)
 }
 
 // explainOmission is like warnOfOmission for a reason that is no mistake, and that the log therefore has only once.
-func (a *attempt) explainOmission(text string) {
-	if a.workflow.isNewCause(text) {
-		a.logRehearsal(slog.LevelInfo, text)
+func (d *deliveryFacts) explainOmission(text string) {
+	if d.workflow.isNewCause(text) {
+		d.logRehearsal(slog.LevelInfo, text)
 	}
-	a.reportOmission(text)
-}
-
-// notRehearsed returns the sentence which says that the work of this run stays unrehearsed.
-func (a *attempt) notRehearsed(why string) string {
-	if a.rehearsal.restarts == 0 {
-		return "the message is not rehearsed, because " + why
-	}
-	return "the work after the handler's last restart is not rehearsed, because " + why
+	d.reportOmission(text)
 }
 
 // logRestart logs where the handler begins again, and what this run has left out. That is no warning, because correct
@@ -86,6 +78,6 @@ func (a *attempt) logRestart(place string) {
 	a.logRehearsal(slog.LevelInfo, text)
 }
 
-func (a *attempt) logRehearsal(level slog.Level, text string) {
-	slog.Log(context.Background(), level, "profiler: rehearsal: "+text, "workflow", a.workflow.name, "id", a.id)
+func (d *deliveryFacts) logRehearsal(level slog.Level, text string) {
+	slog.Log(context.Background(), level, "profiler: rehearsal: "+text, "workflow", d.workflow.name, "id", d.id)
 }

@@ -21,9 +21,6 @@ type rerun struct {
 	eachErrs map[string]error
 }
 
-// mayRerun reports whether the adapter has declared that the handler may run again within this delivery.
-func (a *attempt) mayRerun() bool { return a.exchange != nil && a.exchange.MayRerun }
-
 // noteRerun records a second call. The caller holds a.mu.
 func (a *attempt) noteRerun(name string) {
 	a.exchange.HasRerun.Store(true)

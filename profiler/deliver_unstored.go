@@ -20,7 +20,7 @@ func (e *effect) noteUnstored(why error) error {
 		"workflow", a.workflow.name, "id", a.id, "effect", e.name, "error", why)
 
 	a.mu.Lock()
-	a.giveUp(err)
+	a.gate.giveUp(err)
 	a.mu.Unlock()
 
 	_ = a.refuseIfGivenUp(e.Context) // The effects around this one must not complete.
@@ -32,15 +32,9 @@ func (e *effect) noteUnstored(why error) error {
 func (a *attempt) giveUpWithInner(why error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !a.ended {
-		a.giveUp(fmt.Errorf("an inner message is given up: %s", textOf(why)))
+	if !a.gate.handlerHasReturned() {
+		a.gate.giveUp(fmt.Errorf("an inner message is given up: %s", textOf(why)))
 	}
-}
-
-// giveUp lets nothing further begin in the attempt. The caller holds a.mu.
-func (a *attempt) giveUp(err error) {
-	a.givenUpErr = cmp.Or(a.givenUpErr, err)
-	a.refusalErr = cmp.Or(a.refusalErr, err)
 }
 
 // refuseIfGivenUp returns an error if the attempt is given up. The running effects around ctx
@@ -49,12 +43,13 @@ func (a *attempt) refuseIfGivenUp(ctx context.Context) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	if a.givenUpErr != nil {
+	err := a.gate.whyGivenUp()
+	if err != nil {
 		for e := a.effectIn(ctx); e != nil; e = e.outer() {
-			e.refusedInside = a.givenUpErr
+			e.refusedInside = err
 		}
 	}
-	return a.givenUpErr
+	return err
 }
 
 // unlessRefusedInside returns the error with which the effect ends, given that of its function.
