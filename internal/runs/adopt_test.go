@@ -5,8 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 // unreadTerm returns a term that has read nothing yet. Its cache has the run "open", and the runs "0", "1" and so on,
@@ -97,5 +99,36 @@ func TestRemovedSleeperIsForgotten(t *testing.T) {
 				t.Errorf("the term keeps %v and %v", term.inFlight.toRecheck, term.inFlight.pages)
 			}
 		})
+	}
+}
+
+// Both sides of a split are master. The run that one of them completes is done on the other afterwards, with the pages
+// of its journal.
+func TestRunThatIsDoneOnTheOtherSideOfASplitStaysDone(t *testing.T) {
+	t.Parallel()
+	a, b := pair(t, func(cfg *cache.Config) {
+		cfg.Merge = mirror.Merge
+		cfg.CommitsInMemory = true
+	})
+	a.start("1")
+
+	term := cache.Reign{Epoch: 2, Instance: b.cfg.Cache.Instance()}
+	b.must(b.cfg.Cache.Promote(term))
+	b.Open()
+	current := b.term.Load()
+	<-current.allRead
+	end := current.endOf("flow/w/1")
+
+	a.work(flowapi.Workflow{Name: "w"})
+	task := <-a.tasks
+	a.step(task, "charge#1", text(pageThreshold))
+	a.finish(task)
+
+	a.End()
+	a.cfg.Cache.Follow(term, b.cfg.Cache.Addr())
+	<-end.committed
+	rec, _, err := b.Read(named("1"))
+	if err != nil || rec.State != flowapi.Done || rec.Pages == 0 {
+		t.Errorf("the run is %+v with the error %v, want it done with its pages", rec, err)
 	}
 }
