@@ -36,10 +36,17 @@ func (s deliveryStore) Dropped() []string { return s.mirror.ledger.Stranded(maxS
 // summarizeLeaving is the [archive.Summarizer] of the cache, which calls it for the entries that it is about to evict,
 // and for their neighbours.
 func (m *Mirror) summarizeLeaving(value []byte) (archive.Item, bool) {
-	if !codec.IsStranded(value) {
-		return codec.Summarize(value)
+	if codec.IsStranded(value) {
+		m.noteLeaving(value)
 	}
 
+	item, ok := codec.Summarize(value)
+	item.Others = codec.SummarizeOthers(value)
+	return item, ok
+}
+
+// noteLeaving has a stranded message written again if the cache evicts it.
+func (m *Mirror) noteLeaving(value []byte) {
 	list := &m.stranded
 	list.mu.Lock()
 	defer list.mu.Unlock()
@@ -48,7 +55,6 @@ func (m *Mirror) summarizeLeaving(value []byte) (archive.Item, bool) {
 		go m.restoreStranded()
 	}
 	list.leaving[string(ID(value))] = bytes.Clone(value)
-	return archive.Item{}, false
 }
 
 // restoreStranded writes the stranded messages again that the cache has evicted. That can evict further ones. It

@@ -32,6 +32,8 @@ type Item struct {
 	Outcome []byte
 	// Age is set by Store.Find. It is the age of the item's segment, so the record was at least as old.
 	Age time.Duration
+	// Others is set by a [Summarizer]. It has the items of the other workflows that have completed the record's id.
+	Others []Item
 }
 
 // Summarizer returns what remains of a value in the default cache. ok is false if such a value is never archived. It
