@@ -38,9 +38,9 @@ type Replicated interface {
 
 // Limited is a [Store] that can tell in advance whether a record fits.
 type Limited interface {
-	// Room returns the error with which Save would refuse a record in flight whose payload has this size, once the
-	// given number of other new records is saved. The ledger holds the store's lock.
-	Room(key string, size, others int) error
+	// HasRoom reports whether Save is sure to accept a record in flight whose payload has this size, once the given
+	// number of other new records is saved. The ledger holds the store's lock.
+	HasRoom(key string, size, others int) bool
 }
 
 // reporting is the part of a reservation that only a reported message has.
@@ -269,19 +269,19 @@ func (p *reporting) inherit(last *record.Record, workflow string) {
 // to have room for it.
 func (l *Ledger) saveStart(r *reservation, isNew bool) error {
 	store, isLimited := l.store.(Limited)
-	if !isNew || !isLimited {
-		if err := l.save(r); !errors.Is(err, ErrUnreplicated) { // That error refuses only the producers.
-			return err
+	if isNew && isLimited {
+		if store.HasRoom(r.Key, len(r.report.Payload), l.unwrittenReports) {
+			r.report.isUnwritten = true
+			l.unwrittenReports++
+			l.saveSoon(r)
+			return nil
 		}
-		return nil
+		l.saveAll() // The messages that have begun get their room first.
 	}
 
-	if err := store.Room(r.Key, len(r.report.Payload), l.unwrittenReports); err != nil {
+	if err := l.save(r); !errors.Is(err, ErrUnreplicated) { // That error refuses only the producers.
 		return err
 	}
-	r.report.isUnwritten = true
-	l.unwrittenReports++
-	l.saveSoon(r)
 	return nil
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
-// ErrFull is the error for a further record in flight beyond Cluster.MaxInFlight.
+// ErrFull is the error for a further record in flight beyond Cluster.MaxInFlight, unless its workflow has none.
 var ErrFull = errors.New("too many messages are in flight")
 
 // Cluster keeps the records for a succession of masters. The zero value is ready. It evicts nothing.
@@ -154,13 +154,23 @@ func (s *Store) write(key string, next stored) error {
 	switch {
 	case c.master != s:
 		return ledger.ErrNotMaster
-	case entersFlight && c.MaxInFlight > 0 && c.inFlight >= c.MaxInFlight:
+	case entersFlight && c.MaxInFlight > 0 && c.inFlight >= c.MaxInFlight && c.hasInFlight(next.decoded.Workflow):
 		return ErrFull
 	}
 
 	c.undo = append(c.undo, change{key, before})
 	c.set(key, next)
 	return nil
+}
+
+// hasInFlight reports whether a workflow has a message in flight.
+func (c *Cluster) hasInFlight(workflow string) bool {
+	for _, s := range c.records {
+		if s.isInFlight && s.decoded.Workflow == workflow {
+			return true
+		}
+	}
+	return false
 }
 
 // Commit implements [ledger.Store].
