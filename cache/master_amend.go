@@ -25,6 +25,15 @@ func (n *Named) Amender(strip func(value []byte, predates func(key string) bool)
 // amender keeps the methods of [cachetypes.Amender] out of the public API of Named.
 type amender struct{ *Named }
 
+// CountsAsMessage implements [cachetypes.Amender].
+func (n amender) CountsAsMessage(key string) bool {
+	n.cache.mu.Lock()
+	defer n.cache.mu.Unlock()
+
+	e := n.table().peek(key)
+	return e != nil && (e.inFlight || e.isMessage)
+}
+
 // Amend implements [cachetypes.Amender].
 func (n amender) Amend(id string, value []byte) bool {
 	c := &n.cache.master

@@ -19,4 +19,6 @@ type Amender interface {
 	Amend(id string, value []byte) bool
 	// BorrowMemory reports whether the next write may use spare memory, which the master reclaims when it needs it.
 	BorrowMemory() bool
+	// CountsAsMessage reports whether the entry with this key is a message, or is or was in flight.
+	CountsAsMessage(key string) bool
 }

@@ -105,6 +105,8 @@ type Ledger struct {
 	isSaveTimed  bool                    // whether a timer will call saveDue
 	room         room                    // the bodies of replies and the failed records that may be dropped first
 	endedUnseen  map[string]uint64       // by key, the term in which Resume has ended an unseen message
+	// puts counts the puts of a user's entries that are in progress, by their key.
+	puts map[string]int
 	// unwrittenReports counts the new reported messages that wait for the timer of saveSoon.
 	unwrittenReports int
 
@@ -216,7 +218,12 @@ func (l *Ledger) load(key string) record.Record {
 	if r := l.reservations[key]; r != nil {
 		return *r.current()
 	}
-	return l.store.Load(key)
+
+	r := l.store.Load(key)
+	if r.Stage() == record.StageNew && l.puts[key] > 0 {
+		return record.New(record.UsersEntry, key, "", record.StageActive)
+	}
+	return r
 }
 
 var errKeysTaken = errors.New("messages of other workflows have both keys that this id can be stored under")

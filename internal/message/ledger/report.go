@@ -170,6 +170,8 @@ func (l *Ledger) claimID(c *call.BeginReport) (last record.Record, isNew bool, _
 		return last, true, nil
 	case last.Kind == record.Run, last.Kind == record.Note:
 		return record.Record{}, false, errIDOfRun
+	case isOwnEntry(&last):
+		return record.Record{}, false, ErrIDOfEntry
 	case last.Kind == record.Delivery && last.Workflow != c.Workflow:
 		return record.Record{DoneBy: last.CompletedBy()}, false, l.moveToSecondKey(new(last))
 	case last.Kind == record.Parcel:

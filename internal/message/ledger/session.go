@@ -312,6 +312,10 @@ func (s *Session) begin(c *call.Begin) (Answer, error) {
 		rec = record.Record{Key: rec.Key, ID: c.Message, Workflow: rec.Workflow}
 	}
 
+	if replaced == nil && l.hasIDOfEntry(&rec) {
+		return Answer{}, ErrIDOfEntry
+	}
+
 	if a, refused := refusalAtBegin(&rec, c, term); refused {
 		if rec.Stage() == record.StageCancelled && rec.Kind != record.Delivery { // An operator can retry only a delivery.
 			rec.Kind = record.Delivery

@@ -65,7 +65,9 @@ type Record struct {
 	DoneBy   []string      // the other workflows that have completed a message with this id
 	Diverged bool          // whether a deposed master had the message too
 	Age      time.Duration // the time since it was last written
-	Stored   any           // what else the store needs to write it again
+	// WasInFlight says that a UsersEntry is or was in flight. It then counts as a message, which a hook may continue.
+	WasInFlight bool
+	Stored      any // what else the store needs to write it again
 	// The last attempt has begun on Instance at the time Began, which is in ms since 1970.
 	Instance string
 	Began    int64

@@ -199,8 +199,9 @@ expiry, or maxEntriesLocalHeap in ehcache.xml, lets the cache evict it.
 With --in-flight the entry is never evicted and never expires, and the next
 master finds it with cache in-flight. When its work is finished, remove it, or
 put it again without --in-flight. It can then be evicted like a finished
-message. Do not use the key of a message that hooks report, because the entry
-would lose the record of its steps.
+message.
+
+The id of a message is refused as a key, so give your keys a prefix.
 
 This waits until the entry is committed, unless the cache is set to replicate
 asynchronously.`,
