@@ -13,17 +13,21 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/archive"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // This file finds a message by what people know in place of its id.
 
-// findByName returns the one message of a request with the idempotency key of.ID, or of a file with that name.
-func (a *API) findByName(of admin.MessageRef, source admin.MessageSource) (storedMessage, error) {
+// nameLookup finds a message if none has the id of.ID.
+type nameLookup func(of admin.MessageRef, source admin.MessageSource) (storedMessage, error)
+
+// allNamed returns the messages of the requests with the idempotency key of.ID, and of the files with that name. The
+// newest comes first.
+func (a *API) allNamed(of admin.MessageRef) (all []storedMessage) {
 	// The id of a file has its name as it is. That of a request has its key escaped, with the quotes of its header.
 	names := []string{strings.ToValidUTF8(of.ID, "?"), delivery.EscapeKey(of.ID), delivery.EscapeKey(`"` + of.ID + `"`)}
 
-	var all []storedMessage
 	for _, name := range slices.Compact(names) {
 		for _, id := range a.entries.IDsNamed(name) {
 			if f, ok := a.get(id); ok && f.IsDelivery() && isInWorkflow(&f, of) {
@@ -32,6 +36,15 @@ func (a *API) findByName(of admin.MessageRef, source admin.MessageSource) (store
 		}
 	}
 
+	slices.SortFunc(all, func(x, y storedMessage) int {
+		return cmp.Or(cmp.Compare(y.Updated, x.Updated), strings.Compare(x.ID, y.ID))
+	})
+	return all
+}
+
+// findByName returns the one message of a request with the idempotency key of.ID, or of a file with that name.
+func (a *API) findByName(of admin.MessageRef, source admin.MessageSource) (storedMessage, error) {
+	all := a.allNamed(of)
 	switch len(all) {
 	case 0:
 		return storedMessage{}, a.notFoundError(of, source)
@@ -41,26 +54,57 @@ func (a *API) findByName(of admin.MessageRef, source admin.MessageSource) (store
 	return storedMessage{}, severalError(of, all)
 }
 
+// lookupForChange is like findByName for a subcommand that changes the message. It accepts no idempotency key, because
+// callers choose those. The request that is meant may be archived, and the only match is then another caller's.
+func (a *API) lookupForChange(subcommand shell.Literal) nameLookup {
+	return func(of admin.MessageRef, source admin.MessageSource) (storedMessage, error) {
+		all := a.allNamed(of)
+		isRequest := func(f storedMessage) bool { return new(f.Record()).Origin() != record.FromFolder }
+		if !slices.ContainsFunc(all, isRequest) {
+			return a.findByName(of, source)
+		}
+
+		lines := []string{fmt.Sprintf("%.200q is not the whole id of a message, but these have it as their key:", of.ID)}
+		lines = append(lines, listNamed(all, func(f *storedMessage) string {
+			return a.cfg.Target.Print(commandFor(subcommand, of, f.ID))
+		})...)
+		return storedMessage{}, apierror.New(admin.KindUsage, strings.Join(lines, "\n"),
+			"check whose request it is, because several callers may use one key, and an archived request is not listed")
+	}
+}
+
+// commandFor returns the command that repeats a change with another id.
+func commandFor(subcommand shell.Literal, of admin.MessageRef, id string) shell.Command {
+	c := shell.Interlok(subcommand)
+	if of.Corrected {
+		c = c.Then("--corrected")
+	}
+	return c.Then("", shell.Operands(id)...)
+}
+
 func isInWorkflow(f *storedMessage, of admin.MessageRef) bool {
 	return of.Workflow == "" || of.Workflow == f.Workflow
 }
 
 // severalError returns the API error that lists the newest of the messages with one name.
 func severalError(of admin.MessageRef, all []storedMessage) error {
-	slices.SortFunc(all, func(x, y storedMessage) int {
-		return cmp.Or(cmp.Compare(y.Updated, x.Updated), strings.Compare(x.ID, y.ID))
-	})
-
 	lines := []string{fmt.Sprintf("%d messages have the key or name %.200q:", len(all), of.ID)}
+	lines = append(lines, listNamed(all, func(f *storedMessage) string { return shell.Quote(f.ID) })...)
+	return apierror.New(admin.KindUsage, strings.Join(lines, "\n"), "pass the whole id of one of them")
+}
+
+// listNamed returns a line for each of the first messages. The line begins with the result of head, and its rest is a
+// comment for the shell.
+func listNamed(all []storedMessage, head func(*storedMessage) string) (lines []string) {
 	for _, f := range all[:min(len(all), maxNamed)] {
 		age := (time.Duration(ageOf(&f.Envelope)) * time.Millisecond).Round(time.Second)
-		lines = append(lines, fmt.Sprintf("  %s  %s in the workflow %.64q, changed %v ago",
-			shell.Quote(f.ID), stateOf(&f.Envelope), f.Workflow, age))
+		lines = append(lines, fmt.Sprintf("  %s  # %s in the workflow %.64q, changed %v ago",
+			head(&f), stateOf(&f.Envelope), f.Workflow, age))
 	}
 	if older := len(all) - maxNamed; older > 0 {
 		lines = append(lines, fmt.Sprintf("  and %d older ones", older))
 	}
-	return apierror.New(admin.KindUsage, strings.Join(lines, "\n"), "pass the whole id of one of them")
+	return lines
 }
 
 // findByEffect returns the message that has an effect or a step with the idempotency key of.ID. For an effect it reads
