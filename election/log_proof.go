@@ -282,7 +282,7 @@ func (m *eligibility) explainMissingRecords() recordLack {
 	sole := m.missingBorrower(m.canCopyLogOf)
 	if sole == nil {
 		return recordLack{
-			cause:   "too few voters have an intact copy of the cache to show that no committed entries are missing",
+			cause:   "too few voters have an intact copy of the cache to show that all committed entries are present",
 			remedy:  "bring back the voter that is away",
 			forceIf: lostForGood,
 		}
