@@ -45,11 +45,10 @@ func withLargeMessages(t *testing.T) (*instance, *table) {
 func TestArchivingOfNeighboursEndsAfterItsLimitOfBytes(t *testing.T) {
 	a, messages := withLargeMessages(t)
 	oldest := messages.slots.oldest()
-	item, _ := a.summarize(oldest.value())
 
 	// The limit does not count the first entry, and the last one exceeds it.
 	const want = 1 + maxArchiveBytes/largeMessageSize + 1
-	if got := len(a.collectSegments(messages, oldest, item, false)); got != want {
+	if got := len(a.collectSegments(messages, oldest, a.remainsOf(messages, oldest))); got != want {
 		t.Errorf("%d messages are archived together, want %d", got, want)
 	}
 }

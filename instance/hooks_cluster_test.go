@@ -26,6 +26,8 @@ type hooksCluster struct {
 	master, slave *hooksMember
 	epoch         uint64
 	processes     int
+	// limits changes the settings of each cache. It may be nil.
+	limits func(*cache.Config)
 
 	isCut      bool // whether the master cannot reach its slave
 	isStopping bool // whether the master is stopping its service
@@ -45,8 +47,8 @@ type hooksMember struct {
 	stop   func()
 }
 
-func newHooksCluster(t *testing.T, seed uint64) *hooksCluster {
-	c := &hooksCluster{t: t, fabric: cachetest.NewFabric(seed)}
+func newHooksCluster(t *testing.T, seed uint64, limits func(*cache.Config)) *hooksCluster {
+	c := &hooksCluster{t: t, fabric: cachetest.NewFabric(seed), limits: limits}
 	c.promote(c.start("a"), "b")
 	return c
 }
@@ -64,8 +66,7 @@ func (c *hooksCluster) start(name string) *hooksMember {
 	host := c.fabric.Host(name)
 	c.processes++
 
-	var err error
-	m.cache, err = cache.Open(cache.Config{
+	cfg := cache.Config{
 		Cluster:   "test",
 		Name:      name,
 		Instance:  cache.InstanceID{byte(c.processes), byte(c.processes >> 8)},
@@ -80,7 +81,13 @@ func (c *hooksCluster) start(name string) *hooksMember {
 				m.inSync <- struct{}{}
 			}
 		},
-	})
+	}
+	if c.limits != nil {
+		c.limits(&cfg)
+	}
+
+	var err error
+	m.cache, err = cache.Open(cfg)
 	c.must(err)
 	c.openHooks(m)
 

@@ -28,7 +28,7 @@ func TestHooksModel(t *testing.T) {
 	for n := 0; n < *programs && !t.Failed(); n += programsPerCluster {
 		synctest.Test(t, func(t *testing.T) {
 			first := *programSeed + uint64(n)
-			w := &hooksWorld{hooksCluster: newHooksCluster(t, first), counts: counts}
+			w := &hooksWorld{hooksCluster: newHooksCluster(t, first, nil), counts: counts}
 			defer w.close()
 			defer w.abandonAttempts() // A program that fails leaves some.
 
@@ -168,7 +168,7 @@ func (w *hooksWorld) begin(m *modelMessage, s style, once bool) {
 		w.counts["second start"]++
 	}
 
-	attempt, err := w.master.begin(m.id, s, once)
+	attempt, err := w.master.begin("orders", m.id, s, once)
 	if want := m.truth.admits(s, once); (attempt != nil) != want {
 		w.t.Errorf("%s has begun: %v, with the error %v; want %v", m.id, attempt != nil, err, want)
 	}

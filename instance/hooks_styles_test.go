@@ -29,10 +29,10 @@ type modelAttempt interface {
 }
 
 // begin begins an attempt, and returns nil if it must not run.
-func (m *hooksMember) begin(id string, s style, once bool) (modelAttempt, error) {
+func (m *hooksMember) begin(workflow, id string, s style, once bool) (modelAttempt, error) {
 	if s == posted {
-		a := &postedAttempt{steps: m.steps, id: id}
-		_, err := a.post(admin.Step{Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted, Once: once})
+		a := &postedAttempt{steps: m.steps, workflow: workflow, id: id}
+		_, err := a.post(admin.Step{Kind: admin.StepWorkflow, Step: workflow, Phase: admin.StepStarted, Once: once})
 		if err != nil {
 			return nil, err
 		}
@@ -43,7 +43,7 @@ func (m *hooksMember) begin(id string, s style, once bool) (modelAttempt, error)
 	if once && s == wrapped {
 		options = append(options, profiler.Once())
 	}
-	orders := m.profiler.Workflow("orders", options...)
+	orders := m.profiler.Workflow(workflow, options...)
 
 	if s == wrapped {
 		return startHandler(id, orders.Do, func(ctx context.Context, name string, work func() error) error {
@@ -62,8 +62,8 @@ func (m *hooksMember) begin(id string, s style, once bool) (modelAttempt, error)
 
 // postedAttempt reports its steps without the field fence.
 type postedAttempt struct {
-	steps        adminserver.Steps
-	id, producer string
+	steps                  adminserver.Steps
+	workflow, id, producer string
 }
 
 func (a *postedAttempt) post(st admin.Step) (admin.StepsAnswer, error) {
@@ -84,7 +84,7 @@ func (a *postedAttempt) endProducer(succeeds bool) {
 }
 
 func (a *postedAttempt) end(succeeds bool) bool {
-	_, err := a.post(admin.Step{Kind: admin.StepWorkflow, Step: "orders", Phase: phaseOf(succeeds)})
+	_, err := a.post(admin.Step{Kind: admin.StepWorkflow, Step: a.workflow, Phase: phaseOf(succeeds)})
 	return succeeds && err == nil
 }
 

@@ -59,7 +59,7 @@ func (a *API) findByName(of admin.MessageRef, source admin.MessageSource) (store
 func (a *API) lookupForChange(subcommand shell.Literal) nameLookup {
 	return func(of admin.MessageRef, source admin.MessageSource) (storedMessage, error) {
 		all := a.allNamed(of)
-		isRequest := func(f storedMessage) bool { return new(f.Record()).Origin() != record.FromFolder }
+		isRequest := func(f storedMessage) bool { return new(f.Record()).Origin() == record.FromRequest }
 		if !slices.ContainsFunc(all, isRequest) {
 			return a.findByName(of, source)
 		}

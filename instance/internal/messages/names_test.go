@@ -3,6 +3,8 @@ package messages
 import (
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -11,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
+	"github.com/interlok-ha/interlok-ha/profiler/httphook"
 )
 
 func TestShowFindsAMessageByWhatPeopleKnow(t *testing.T) {
@@ -52,23 +55,49 @@ func TestShowFindsAMessageByWhatPeopleKnow(t *testing.T) {
 	}
 }
 
-func TestChangeByKeyNeedsOneMatch(t *testing.T) {
+func TestChangeByNameNeedsOneMatch(t *testing.T) {
 	m := newMaster(t)
-	ofAnn := delivery.RequestID("ann", "kh5")
-	ofBob := delivery.RequestID("bob", "kh5")
-	m.order(ofAnn, errors.New("closed"))
+	const first, second = "day.csv@0123456789abcdef01234567", "day.csv@fedcba9876543210fedcba98"
+	m.order(first, errors.New("closed"))
 
-	got, err := m.Cancel(t.Context(), admin.MessageRef{ID: "kh5"})
-	if err != nil || got.ID != ofAnn || got.State != admin.MessageCancelled {
-		t.Fatalf("Cancel = %+v, %v, want the cancelled order of ann", got, err)
+	got, err := m.Cancel(t.Context(), admin.MessageRef{ID: "day.csv"})
+	if err != nil || got.ID != first || got.State != admin.MessageCancelled {
+		t.Fatalf("Cancel = %+v, %v, want the cancelled file", got, err)
 	}
 
-	m.order(ofBob, nil)
-	_, err = m.Retry(t.Context(), admin.MessageRef{ID: "kh5"})
-	m.refuses(err, admin.KindUsage, ofAnn+"  cancelled")
-	m.refuses(err, admin.KindUsage, ofBob+"  done")
-	if state := m.show(ofAnn, true).State; state != admin.MessageCancelled {
-		t.Errorf("the order of ann is %s after a refused retry, want it cancelled", state)
+	m.order(second, nil)
+	_, err = m.Retry(t.Context(), admin.MessageRef{ID: "day.csv"})
+	m.refuses(err, admin.KindUsage, first+"  # cancelled")
+	m.refuses(err, admin.KindUsage, second+"  # done")
+	if state := m.show(first, true).State; state != admin.MessageCancelled {
+		t.Errorf("the first file is %s after a refused retry, want it cancelled", state)
+	}
+}
+
+// The only match may be the request of another caller than the operator means.
+func TestChangeOfARequestNeedsItsWholeID(t *testing.T) {
+	m := newMaster(t)
+	options := httphook.Options{Caller: func(*http.Request) string { return "bob" }}
+	chargeOnly := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		m.must(m.effect(r.Context(), "charge", nil))
+		w.WriteHeader(http.StatusBadGateway)
+	})
+	request := httptest.NewRequest(http.MethodPost, "/", nil)
+	request.Header.Set("Idempotency-Key", "1001")
+	httphook.Middleware(m.profiler.Workflow("orders"), options)(chargeOnly).ServeHTTP(httptest.NewRecorder(), request)
+
+	id := delivery.RequestID("bob", "1001")
+	_, err := m.Cancel(t.Context(), admin.MessageRef{ID: "1001"})
+	m.refuses(err, admin.KindUsage, "interlok-ha messages cancel "+id)
+	_, err = m.Retry(t.Context(), admin.MessageRef{ID: "1001"})
+	m.refuses(err, admin.KindUsage, "interlok-ha messages retry "+id)
+	if state := m.show("1001", true).State; state != admin.MessageInFlight {
+		t.Errorf("the request is %s after a cancel by its key, want it in flight", state)
+	}
+
+	got, err := m.Cancel(t.Context(), admin.MessageRef{ID: id})
+	if err != nil || got.State != admin.MessageCancelled {
+		t.Errorf("Cancel by the whole id = %+v, %v, want the cancelled request", got, err)
 	}
 }
 
