@@ -17,6 +17,8 @@ func TestStatusNamesDeliveriesThatDoNotGetOn(t *testing.T) {
 	resumed := record.Journal{Sender: record.Sender{Resumed: true}, Tries: record.Tries{Since: long}}
 	repeated := record.Journal{Sender: record.Sender{Source: record.Repeats}, Tries: record.Tries{Since: long}}
 	ordered := record.Journal{Sender: record.Sender{Source: record.Ordered}, Tries: record.Tries{Since: long}}
+	noPartDone := record.Journal{Checkpoints: []*record.Checkpoint{{Name: "send", Last: 1, Open: []record.OpenPart{{1}}}}}
+	onePartDone := record.Journal{Checkpoints: []*record.Checkpoint{{Name: "send", Last: 1}}}
 	halfDone := record.Journal{Effects: charged, Tries: record.Tries{Since: long}}
 	request := record.Journal{
 		Sender: record.Sender{Source: record.Repeats, Fingerprint: "f"},
@@ -48,6 +50,8 @@ func TestStatusNamesDeliveriesThatDoNotGetOn(t *testing.T) {
 		"a refund that fails":      {owing, 2, time.Second, false, "problem owes an undo"},
 		"a refund that is retried": {owing, 2, time.Second, true, "problem owes an undo"},
 		"a charged order":          {halfDone, 3, time.Hour, false, "advice is half done"},
+		"no part done":             {noPartDone, 1, time.Hour, false, "advice has unfinished parts"},
+		"one part done":            {onePartDone, 1, time.Hour, false, "advice is half done"},
 		"just after its failure":   {halfDone, 2, time.Second, false, ""},
 		"a source that repeats":    {halfDone, 3, time.Second, false, "advice fails"},
 		"three quick deliveries":   {old, 3, 2*StallTime - time.Second, false, ""},

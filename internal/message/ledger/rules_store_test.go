@@ -55,22 +55,22 @@ func (s *tableStore) Save(r *record.Record) error {
 	if s.state == "full" || (s.state == "full-in-flight" && r.Stage().IsInFlight()) {
 		return errFull
 	}
+	if _, exists := s.records[r.Key]; !exists && !s.HasRoom(r.Key, 0, 0) {
+		return errFull
+	}
 	s.writes++
 	s.put(*r)
 	return nil
 }
 
-// Room refuses a third reported message in flight if the store is small.
-func (s *tableStore) Room(_ string, _, others int) error {
+// HasRoom is false for a third reported message in flight if the store is small.
+func (s *tableStore) HasRoom(_ string, _, others int) bool {
 	for _, r := range s.records {
 		if codec.StateOf(r.value) == codec.InFlight {
 			others++
 		}
 	}
-	if s.state == "small" && others >= 2 {
-		return errFull
-	}
-	return nil
+	return s.state != "small" || others < 2
 }
 
 func (s *tableStore) put(r record.Record) {
