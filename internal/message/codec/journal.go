@@ -39,6 +39,8 @@ import (
 //	             no status.
 //	orderless    with the flag 1048576: number, which readers skip. The flag 2097152 says that the request
 //	             has made an inner delivery.
+//	broker       with the flag 4194304: text, the fingerprint of a broker's message. The fingerprint above is then
+//	             empty or a placeholder, because 0.14.0 takes a message that has one for a request.
 //
 // Readers skip further bytes and flags, because later versions may add some.
 const (
@@ -64,6 +66,7 @@ const (
 	flagSilent
 	flagOrderless
 	flagHasInner
+	flagBroker
 
 	// These are the bits in the state of an effect.
 	stateMask      = 3
@@ -128,12 +131,13 @@ func appendJournal(b []byte, j *record.Journal, stage record.Stage) []byte {
 	flags |= flagIf(j.OverruledCancel != 0, flagOverruled) | flagIf(len(j.RefusedInner) > 0, flagRefusedInner)
 	flags |= flagIf(j.Failures > 0, flagFailures)
 	flags |= flagIf(j.Advanced != 0, flagAdvanced) | flagIf(j.FailedInner != record.Inner{}, flagFailedInner)
-	flags |= flagIf(j.Silent, flagSilent) | flagIf(j.HasInner, flagHasInner)
+	flags |= flagIf(j.Silent, flagSilent) | flagIf(j.HasInner, flagHasInner) | flagIf(j.IsBroker, flagBroker)
+	ofRequest, _ := splitFingerprint(&j.Sender)
 
 	b = binary.AppendUvarint(b, flags)
 	b = binary.AppendUvarint(b, uint64(j.Crashes))
 	b = binary.AppendUvarint(b, uint64(j.Since))
-	b = appendText(appendText(appendText(b, j.Fingerprint), j.Reply.Head), j.Reply.Body)
+	b = appendText(appendText(appendText(b, ofRequest), j.Reply.Head), j.Reply.Body)
 
 	b = binary.AppendUvarint(b, uint64(len(j.Earlier)))
 	for _, name := range j.Earlier {
@@ -141,6 +145,15 @@ func appendJournal(b []byte, j *record.Journal, stage record.Stage) []byte {
 	}
 
 	return appendOptional(appendEntries(b, j), j)
+}
+
+// splitFingerprint returns the texts for the two places that a journal has for a fingerprint. The archive's placeholder
+// keeps the first place, where 0.14.0 needs it to find the item.
+func splitFingerprint(s *record.Sender) (ofRequest, ofBroker string) {
+	if s.IsBroker && s.Fingerprint != hashPlaceholder {
+		return "", s.Fingerprint
+	}
+	return s.Fingerprint, ""
 }
 
 // appendEntries appends the effects, undos and checkpoints in their order.
@@ -207,6 +220,10 @@ func appendOptional(b []byte, j *record.Journal) []byte {
 	}
 	if j.FailedInner != (record.Inner{}) {
 		b = appendText(appendText(b, j.FailedInner.Workflow), j.FailedInner.ID)
+	}
+	if j.IsBroker {
+		_, ofBroker := splitFingerprint(&j.Sender)
+		b = appendText(b, ofBroker)
 	}
 	return b
 }
@@ -317,4 +334,9 @@ func parseOptional(j *record.Journal, r *reader, flags uint64) {
 		r.number()
 	}
 	j.HasInner = flags&flagHasInner != 0
+
+	j.IsBroker = flags&flagBroker != 0
+	if j.IsBroker {
+		j.Fingerprint = cmp.Or(r.string(), j.Fingerprint)
+	}
 }

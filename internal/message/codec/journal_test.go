@@ -66,6 +66,20 @@ func TestJournalOfABatchIsReadWithoutItsOverflows(t *testing.T) {
 	}
 }
 
+// A reader that skips the flag and the last text sees a broker's message without a fingerprint.
+func TestFingerprintOfABrokerFollowsAllOtherFields(t *testing.T) {
+	const stored = "\x90\x80\x80\x02\x00\x00\x00\x00\x00\x00\x00" + "\x02fp"
+	want := record.Journal{Sender: record.Sender{Source: record.Repeats, Fingerprint: "fp", IsBroker: true}}
+
+	if b := appendJournal(nil, &want, record.StageActive); string(b) != stored {
+		t.Errorf("the journal = %q, want %q", b, stored)
+	}
+	got, err := parseJournal(reader{rest: []byte(stored)})
+	if err != nil || !reflect.DeepEqual(got, want) || got.Origin() != record.FromBroker {
+		t.Errorf("the journal is read as %+v, %v, want %+v from a broker", got, err, want)
+	}
+}
+
 func FuzzJournal(f *testing.F) {
 	f.Add([]byte(storedBatch))
 	f.Add([]byte(storedJournal))

@@ -36,7 +36,7 @@ func Summarize(value []byte) (_ archive.Item, ok bool) {
 
 	r := msg.Record()
 	rest := Envelope{State: msg.State, Stamp: msg.Stamp}
-	j := record.Journal{Sender: record.Sender{Source: r.Source, Fingerprint: r.Fingerprint}}
+	j := record.Journal{Sender: record.Sender{Source: r.Source, Fingerprint: r.Fingerprint, IsBroker: r.IsBroker}}
 	j.Reply = statusOnly(r.Reply)
 
 	keepsEffects := needsEffects(&r)

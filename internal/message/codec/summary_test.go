@@ -22,6 +22,20 @@ func TestArchivedReplyIsWholeOnlyIfItHadNothingButAStatus(t *testing.T) {
 	}
 }
 
+func TestArchiveComparesTheFingerprintOfABroker(t *testing.T) {
+	done := record.New(record.Delivery, "o-17", "orders", record.StageDone)
+	done.Sender = record.Sender{Source: record.Repeats, Fingerprint: "kettle", IsBroker: true}
+	item, _ := Summarize(encode(t, &done))
+
+	for fingerprint, wantDiffers := range map[string]bool{"kettle": false, "": false, "lamp": true} {
+		r, isFound := recordOfItem(item, "o-17", "", fingerprint)
+		differs := delivery.Differ(r.Fingerprint, fingerprint)
+		if !isFound || differs != wantDiffers || r.Origin() != record.FromBroker {
+			t.Errorf("%q finds %+v, %t, want a broker's message that differs: %t", fingerprint, r, isFound, wantDiffers)
+		}
+	}
+}
+
 func TestReplacedRecordStaysOutOfTheArchive(t *testing.T) {
 	r := record.New(record.Delivery, "t/0/1 (replaced 7)", "", record.StageReplaced)
 	r.Stamp = "7"

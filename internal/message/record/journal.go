@@ -33,8 +33,9 @@ type Sender struct {
 	Source Source
 	// Resumed says that the program runs Resume for the message.
 	Resumed bool
-	// Fingerprint identifies the content of a request.
+	// Fingerprint identifies the content of a request, or with IsBroker that of a broker's message.
 	Fingerprint string
+	IsBroker    bool
 	// HasInner says that the request's handler has called Deliver for another message, which counts like an effect
 	// that has begun. The field is cleared when the request is done.
 	HasInner bool

@@ -15,11 +15,11 @@ const (
 // String returns "program", "request" or "broker".
 func (o Origin) String() string { return [...]string{"program", "request", "broker"}[o] }
 
-// Origin returns where the message came from. The adapters do not declare that, but only requests have a
-// fingerprint, and only adapters say that their source retries.
+// Origin returns where the message came from. Each request has a fingerprint, and a broker's message that has one says
+// so. Only adapters say that their source retries.
 func (s *Sender) Origin() Origin {
 	switch {
-	case s.Fingerprint != "":
+	case s.Fingerprint != "" && !s.IsBroker:
 		return FromRequest
 	case s.Source == Repeats, s.Source == Ordered:
 		return FromBroker
