@@ -348,6 +348,7 @@ var problemTable = []ProblemEntry{
 		Code: ProblemSource,
 		Meaning: "A Kafka or NATS consumer has been unable to read, commit or acknowledge messages for a minute. Or " +
 			"a polled folder is missing, full, read-only or unresponsive, or lacks a file that is still in flight. " +
+			"Or a message of NATS is held back, because its id is known with another subject or payload. " +
 			"Only the master reports this problem.",
 		Remedy: "Remove the cause that `interlok-ha status` names, and the consumer continues by itself. If only " +
 			"the master is cut off from the broker, run `interlok-ha switchover`. If several NATS servers share a " +

@@ -20,8 +20,8 @@ import (
 // retention deletes a message that is terminated. Returning the message to the server would use up its MaxDeliver. So a
 // parked message stays in progress, and Consume tries it regularly until the operator has retried or cancelled it.
 
-// errSuperseded says that a parked delivery must not be answered. Either its message has arrived again, or its consumer
-// was deleted, so that an answer might reach another message with the same sequence number.
+// errSuperseded says that a parked delivery must not be answered. Its message has arrived again or was deleted, or its
+// consumer was deleted, so that an answer might reach another message with the same sequence number.
 var errSuperseded = errors.New("the delivery is superseded")
 
 // parking lists the parked messages. Its methods are safe for concurrent use.
@@ -88,11 +88,13 @@ func reachesMaxAckPending(messages int, c *jetstream.ConsumerConfig) bool {
 	return c.MaxAckPending > 0 && messages >= c.MaxAckPending
 }
 
-// park frees the slot of a message that is set aside, and waits until it has another outcome or ctx ends. If the
-// message would block the consumer, and the stream keeps it anyway, park returns a permanent error at once.
+// park frees the slot of a message that awaits an operator, and waits until it has another outcome or ctx ends. If a
+// message that is set aside would block the consumer, and the stream keeps it anyway, park returns a permanent error at
+// once.
 func (r *reader) park(ctx context.Context, m message, id string, last outcome) outcome {
 	parked := r.parking.add(m.meta)
 	defer r.parking.remove(m.meta)
+	defer r.reused.remove(m.meta)
 
 	blocks := reachesMaxAckPending(parked, m.config)
 	if parked == 1 || blocks {
@@ -100,16 +102,26 @@ func (r *reader) park(ctx context.Context, m message, id string, last outcome) o
 	}
 
 	log := r.durable.log.With("id", id, "sequence", m.meta.Sequence.Stream)
-	if blocks && r.parking.isRetained.Load() {
+	switch {
+	case last.isReused():
+		log.Warn("natshook: a message is held back, because its id is known with another subject or payload")
+	case blocks && r.parking.isRetained.Load():
 		log.Warn("natshook: a message is set aside, and would block the consumer; after a retry, publish it again")
 		return outcome{err: profiler.Permanent(last.err)}
+	default:
+		log.Warn("natshook: a message is set aside, and waits for a retry or cancel", "error", last.err)
 	}
-	log.Warn("natshook: a message is set aside, and waits for a retry or cancel", "error", last.err)
 
-	for last.isSetAside || isRefusal(last.err, id) {
+	for last.awaitsOperator() || isRefusal(last.err, id) {
+		if last.isReused() {
+			r.reused.add(m.meta, id)
+		} else if last.isSetAside {
+			r.reused.remove(m.meta)
+		}
+
 		m.slot.release()
 		goesOn := timing.Sleep(ctx, consumer.CheckInterval)
-		if !r.parking.has(m.meta) {
+		if !r.parking.has(m.meta) || (last.isReused() && r.isDeleted(ctx, m)) {
 			return outcome{err: errSuperseded}
 		}
 		if !goesOn {

@@ -39,6 +39,12 @@ type outcome struct {
 	isSetAside bool
 }
 
+// isReused reports whether the message's id is known with another subject or payload.
+func (o outcome) isReused() bool { return errors.Is(o.err, delivery.ErrDiffers) }
+
+// awaitsOperator reports whether the message has to be parked.
+func (o outcome) awaitsOperator() bool { return o.isSetAside || o.isReused() }
+
 // defaultID returns the header Nats-Msg-Id, or else an id from the stream's sequence number. That id includes the time,
 // because a stream that is created anew uses the same sequence numbers again.
 func (m message) defaultID(jetstream.Msg) string {
@@ -133,7 +139,7 @@ func (r *reader) deliver(ctx context.Context, m message, id string) outcome {
 		goOn = keepsMessage && timing.Sleep(ctx, consumer.Pause(tries))
 	}
 
-	if last.isSetAside {
+	if last.awaitsOperator() {
 		last = r.park(ctx, m, id, last)
 	}
 
@@ -146,25 +152,20 @@ func (r *reader) deliver(ctx context.Context, m message, id string) outcome {
 // try delivers a message to the workflow once.
 func (r *reader) try(ctx context.Context, m message, id string) outcome {
 	began := time.Now()
-	exchange := &delivery.Exchange{Last: m.isLast(), Retained: r.parking.isRetained.Load()}
+	exchange := &delivery.Exchange{
+		Fingerprint: r.fingerprint(m),
+		IsBroker:    true,
+		Last:        m.isLast(),
+		Retained:    r.parking.isRetained.Load(),
+	}
 	exchange.Rehearsal.MayRestart = true
-
-	// A publisher may use one Nats-Msg-Id for two messages. With Options.ID, the program says what a duplicate is.
-	mayBeReused := r.ID == nil && m.Headers().Get(jetstream.MsgIDHeader) != ""
 
 	err := r.workflow.Try(ctx, id, exchange, func(ctx context.Context) error {
 		if err := m.slot.acquire(ctx); err != nil {
 			return fmt.Errorf("wait for the other handlers: %w; %w", err, delivery.ErrUnrecorded)
 		}
-		if mayBeReused {
-			r.done.Done(id, []byte(m.Subject()), m.Data())
-		}
 		return r.fn(ctx, m.forHandler(exchange.Rehearsal))
 	})
-
-	if err == nil && exchange.Replayed && mayBeReused {
-		r.workflow.CheckSkipped(ctx, &r.done, id, []byte(m.Subject()), m.Data())
-	}
 	return outcome{err: err, took: time.Since(began), isSetAside: exchange.SetAside}
 }
 

@@ -181,7 +181,7 @@ func (n *natsInlet) nextAnswer(ctx context.Context) (answer string, isFinal bool
 			continue
 		}
 
-		// The consumer reports each slow message as in progress. Only for one that is set aside is that the last word.
+		// The consumer reports each slow message as in progress. That is the last word only if an operator is needed.
 		switch word, _, _ := strings.Cut(string(m.Data), " "); {
 		case word == "+ACK":
 			return "ack", true, nil
@@ -189,7 +189,7 @@ func (n *natsInlet) nextAnswer(ctx context.Context) (answer string, isFinal bool
 			return "term", true, nil
 		case word == "-NAK":
 			return "nak", false, nil
-		case n.s.isSetAside():
+		case n.s.isSetAside(), n.s.heldBack() != "":
 			return "in progress", true, nil
 		}
 	}

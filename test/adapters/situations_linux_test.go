@@ -104,7 +104,7 @@ var situations = []situation{
 		http:      answers("201", "422"),
 		grpc:      answers("OK", "InvalidArgument"),
 		kafka:     answers("commit", "commit").withAdvice().because("The id [includes the time](deliver.md#kafka)."),
-		nats:      answers("ack", "ack").withAdvice(),
+		nats:      answers("ack", "in progress").because("The second one is [held back](deliver.md#nats)."),
 		watermill: answers("ack", "ack").withAdvice(),
 		folder:    answers("done", "done").but(shippedTwice, "The id covers the content."),
 	},
@@ -307,7 +307,36 @@ func TestSituations(t *testing.T) {
 			})
 		}
 	}
+
+	cells.Go(func() {
+		t.Run("a message of NATS is held back until it is deleted", func(t *testing.T) {
+			s := newScene(t, "held", log, natsURL)
+			s.inlet = openNATS(s)
+			defer s.end()
+			playHeldBack(s)
+		})
+	})
 	cells.Wait()
+}
+
+// playHeldBack lets the next master receive two messages with a done id, of which only the first is a repetition.
+func playHeldBack(s *scene) {
+	s.deliver(kettle)
+	s.changeMaster()
+	s.deliver(kettle)
+	s.deliver(teapot)
+
+	if want := []string{"ack", "ack", "in progress"}; !slices.Equal(s.answers, want) || s.outcome() != shippedOnce {
+		s.t.Errorf("answers = %q with the outcome %q, want %q and one shipment", s.answers, s.outcome(), want)
+	}
+	const want = `the message 3 of the stream held, with the id "o-17"; nats stream rmm held 3`
+	if got := s.heldBack(); got != want {
+		s.t.Errorf("the report = %q, want %q", got, want)
+	}
+
+	stream := must(s.inlet.(*natsInlet).js.Stream(s.t.Context(), s.name))
+	check(s.t, stream.DeleteMsg(s.t.Context(), 3))
+	s.await("the report ends", func() bool { return s.heldBack() == "" })
 }
 
 // judge compares a scene that has been played with its cell. usual is the outcome of the cell's row.

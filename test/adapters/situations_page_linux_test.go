@@ -21,8 +21,9 @@ The outcome is what the receiver gets, and the message's [stage](deliver.md#stag
 source gets, or the folders to which the file moves. ''poison'' is a copy in Watermill's ''PoisonTopic''. The log names
 each message of a broker or folder that has failed.
 
-The status warns if a new message reuses the id of a done message, and the two differ in content. Only the process that
-has handled the first message can compare the two, so there is no warning after a switchover or a restart.`
+With Kafka and Watermill, the status warns if a new message reuses the id of a done message, and the two differ in
+content. Only the process that has handled the first message can compare the two, so there is no warning after a
+switchover or a restart.`
 
 func TestReferenceOfSituations(t *testing.T) {
 	// The manual has one line for each paragraph, and a raw string cannot contain a backquote.

@@ -345,6 +345,16 @@ func (s *scene) hasAdvice() bool {
 	return slices.ContainsFunc(s.notices.Mistakes(), func(m notices.Mistake) bool { return m.Kind == call.ReusedID })
 }
 
+// heldBack returns what the adapter has reported about the messages whose ids are known with other content.
+func (s *scene) heldBack() string {
+	for _, source := range s.notices.Sources() {
+		if source.HeldBack != "" {
+			return source.HeldBack + "; " + source.Discard
+		}
+	}
+	return ""
+}
+
 // hasWarned reports whether the adapter has logged a warning, other than one about a try that is repeated.
 func (s *scene) hasWarned() bool {
 	return slices.ContainsFunc(s.logLines(), func(line string) bool {

@@ -17,9 +17,11 @@ type Begin struct {
 	Source record.Source
 	// Resume says that the message comes from [Due], and begins only if it is still due. It keeps its earlier source.
 	Resume bool
-	// Fingerprint identifies a request's content, and reveals another request that reuses the id. Stamp distinguishes
+	// Fingerprint identifies a message's content, and reveals another message that reuses the id. Stamp distinguishes
 	// messages to which a source has given the same id. See delivery.Exchange.
 	Fingerprint, Stamp string
+	// IsBroker says that the message with that fingerprint comes from a broker. Otherwise it is a request.
+	IsBroker bool
 	// Grace is for how long the delivery may go on in a planned stop.
 	Grace time.Duration
 	// Remember is for how long the workflow's ended messages are to be recognised; see profiler.Remember.
@@ -32,7 +34,7 @@ type Begin struct {
 
 // Origin returns where the message comes from.
 func (c *Begin) Origin() record.Origin {
-	sender := record.Sender{Source: c.Source, Fingerprint: c.Fingerprint}
+	sender := record.Sender{Source: c.Source, Fingerprint: c.Fingerprint, IsBroker: c.IsBroker}
 	return sender.Origin()
 }
 

@@ -39,6 +39,7 @@ func (l *line) walk(c Call) {
 		oneOf(l, "source", &c.Source, "", record.Repeats, record.Ordered)
 		l.flag("resume", &c.Resume)
 		l.text("fingerprint", &c.Fingerprint, delivery.MaxStamp)
+		l.flag("broker", &c.IsBroker)
 		l.text("stamp", &c.Stamp, delivery.MaxStamp)
 		number(l, "graceNs", &c.Grace)
 		number(l, "rememberNs", &c.Remember)
@@ -220,6 +221,8 @@ func (l *line) walkNotice(n Notice) {
 		l.text("error", &n.Error, unlimited)
 		l.text("advice", &n.Advice, unlimited)
 		l.text("remedy", &n.Remedy, unlimited)
+		l.text("heldBack", &n.HeldBack, unlimited)
+		l.text("discard", &n.Discard, unlimited)
 		number(l, "redeliveryNs", &n.Redelivery)
 		number(l, "waitingFiles", &n.WaitingFiles)
 	case *SourceEnd:

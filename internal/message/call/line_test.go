@@ -13,10 +13,10 @@ import (
 
 // examples has each field of each operation. Bars stand for tabs.
 var examples = map[string]Call{
-	`begin|delivery=7|workflow="orders"|message="o\t17"|source="ordered"|resume=true|fingerprint="f"|stamp="s"|` +
+	`begin|delivery=7|workflow="orders"|message="o\t17"|source="ordered"|resume=true|fingerprint="f"|broker=true|stamp="s"|` +
 		`graceNs=5|rememberNs=1000000000|attempts=3`: &Begin{
 		Delivery: 7, Workflow: "orders", Message: "o\t17", Source: record.Ordered, Resume: true, Fingerprint: "f",
-		Stamp: "s", Grace: 5, Remember: time.Second, Attempts: 3,
+		IsBroker: true, Stamp: "s", Grace: 5, Remember: time.Second, Attempts: 3,
 	},
 	`begin|workflow="orders"|message="ü"`: &Begin{Workflow: "orders", Message: "ü"},
 	`end|delivery=7|outcome="failed"|error="no"|reason="conflict"|tookNs=6|replyHead="MjAx"|replyBody="b2s="|` +
@@ -80,9 +80,9 @@ var examples = map[string]Call{
 	`circling|workflow="w"|message="m"|topic="t"|lapNs=6`: &Circling{Workflow: "w", Message: "m", Topic: "t", Lap: 6},
 	`circling-end|workflow="w"|message="m"`:               &CirclingEnd{Workflow: "w", Message: "m"},
 	`source|consumer=2|workflow="w"|brokers="k"|folder="/in"|state="reading"|lastedNs=6|error="e"|advice="a"|` +
-		`remedy="r"|redeliveryNs=9|waitingFiles=4`: &Source{
+		`remedy="r"|heldBack="h"|discard="d"|redeliveryNs=9|waitingFiles=4`: &Source{
 		Consumer: 2, Workflow: "w", Brokers: "k", Folder: "/in", State: Reading, Lasted: 6, Error: "e", Advice: "a",
-		Remedy: "r", Redelivery: 9, WaitingFiles: 4,
+		Remedy: "r", HeldBack: "h", Discard: "d", Redelivery: 9, WaitingFiles: 4,
 	},
 	`source-end|consumer=2`:                              &SourceEnd{Consumer: 2},
 	`failed-files|consumer=2|count=3|newest="f"|ageNs=6`: &FailedFiles{Consumer: 2, Count: 3, Newest: "f", Age: 6},

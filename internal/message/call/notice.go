@@ -80,6 +80,9 @@ type Source struct {
 	Advice string
 	// Remedy belongs to Advice, and may be empty. It is a sentence for a folder, and a command for a broker.
 	Remedy string
+	// HeldBack names the messages that stay unacknowledged, because their ids are known with other content. Discard is
+	// the broker's command that deletes the first of them.
+	HeldBack, Discard string
 	// Redelivery is how long an unfinished message may wait until the broker delivers it again.
 	Redelivery time.Duration
 	// WaitingFiles counts the files of a folder that wait behind one that keeps failing.

@@ -123,12 +123,15 @@ func reserve(rec record.Record, c *call.Begin, term uint64) *reservation {
 		r.Source = c.Source
 		r.Stamp = c.Stamp
 	}
+	if c.Fingerprint != "" {
+		r.Fingerprint = c.Fingerprint
+		r.IsBroker = c.IsBroker
+	}
 
 	r.MarkAttempt(record.AttemptBegun)
 	r.Kind = record.Delivery
 	r.Steps = nil
 	r.Step = cmp.Or(r.Step, r.Workflow)
-	r.Fingerprint = cmp.Or(c.Fingerprint, r.Fingerprint)
 	r.Since = cmp.Or(r.Since, time.Now().UnixMilli())
 	r.Attempts++
 

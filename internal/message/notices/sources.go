@@ -57,6 +57,8 @@ func (b *Board) noteSource(key sourceKey, n *call.Source) error {
 	s.Error = record.Cut(n.Error, MaxSourceError)
 	s.Advice = record.Cut(n.Advice, MaxSourceError)
 	s.Remedy = record.Cut(n.Remedy, MaxSourceError)
+	s.HeldBack = record.Cut(n.HeldBack, MaxSourceError)
+	s.Discard = record.Cut(n.Discard, MaxSourceError)
 	s.Redelivery = n.Redelivery.Truncate(time.Second)
 
 	if b.sources == nil {

@@ -9,8 +9,7 @@ import (
 )
 
 // This file notices that a sender has used one id for two payloads. The second message stays a duplicate, and is only
-// reported. The cluster stores nothing for this: a fingerprint would turn off profiler.Attempts, and a stamp would
-// change the keys of the effects.
+// reported. It serves Kafka and Watermill, whose adapters cannot leave a single message unacknowledged.
 
 // recentPayloads is how many of the latest ids a [Payloads] has at least. It has at most twice as many.
 const recentPayloads = 10_000

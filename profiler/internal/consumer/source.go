@@ -55,6 +55,8 @@ type Source struct {
 	// advice and redelivery are the arguments of Describe.
 	advice     Advice
 	redelivery time.Duration
+	// heldBack and discard are the arguments of HoldBack.
+	heldBack, discard string
 	// waitingFiles is the argument of CountWaiting.
 	waitingFiles int
 }
@@ -84,6 +86,13 @@ type Advice struct {
 func (s *Source) Describe(advice Advice, redelivery time.Duration) {
 	s.advice = advice
 	s.redelivery = redelivery
+}
+
+// HoldBack names the messages that stay unacknowledged because their ids are known with other content, and the command
+// that discards the first of them. Both are empty if there are none. Later calls of Report send them to the instance.
+func (s *Source) HoldBack(what, discard string) {
+	s.heldBack = record.Cut(what, MaxAdvice)
+	s.discard = record.Cut(discard, MaxAdvice)
 }
 
 // CountWaiting sets how many files wait behind a failing one. Later calls of Report send that to the instance.
@@ -128,6 +137,8 @@ func (s *Source) Report(ctx context.Context, err error) {
 	if err != nil || now.Sub(s.sent) >= CheckInterval {
 		s.sent = now
 		c := call.Source{State: state, Error: text, Redelivery: s.redelivery, Lasted: now.Sub(s.since)}
+		c.HeldBack = s.heldBack
+		c.Discard = s.discard
 		if err == nil {
 			c.WaitingFiles = s.waitingFiles
 			c.Advice = record.Cut(s.advice.Cause, MaxAdvice)
