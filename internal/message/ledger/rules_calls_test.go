@@ -87,7 +87,7 @@ func (s *scene) beginOf(c command, number uint64) *call.Begin {
 	o := c.options
 	begin := &call.Begin{
 		Delivery: number, Workflow: c.workflow(), Message: c.message(), Resume: o["mode"] == "resume",
-		Fingerprint: o["fingerprint"], Stamp: o["stamp"],
+		Fingerprint: o["fingerprint"], IsBroker: o["from"] == "broker", Stamp: o["stamp"],
 		Grace: duration(o["grace"]), Remember: duration(o["remember"]), Attempts: uint32(c.number("attempts")),
 		Interrupt: s.interrupt,
 	}
