@@ -13,8 +13,8 @@ import (
 
 // examples has each field of each operation. Bars stand for tabs.
 var examples = map[string]Call{
-	`begin|delivery=7|workflow="orders"|message="o\t17"|source="ordered"|resume=true|fingerprint="f"|broker=true|stamp="s"|` +
-		`graceNs=5|rememberNs=1000000000|attempts=3`: &Begin{
+	`begin|delivery=7|workflow="orders"|message="o\t17"|source="ordered"|resume=true|fingerprint="f"|` +
+		`broker=true|stamp="s"|graceNs=5|rememberNs=1000000000|attempts=3`: &Begin{
 		Delivery: 7, Workflow: "orders", Message: "o\t17", Source: record.Ordered, Resume: true, Fingerprint: "f",
 		IsBroker: true, Stamp: "s", Grace: 5, Remember: time.Second, Attempts: 3,
 	},
