@@ -42,8 +42,9 @@ var tab = []byte{'\t'}
 
 // Parser reads the calls of one stream. Its zero value is ready for use.
 type Parser struct {
-	calls map[string]Call // calls has one value for each operation, which is used again for each line.
-	line  line
+	calls  map[string]Call // calls has one value for each operation, which is used again for each line.
+	line   line
+	fields [maxFields][]byte // fields is the room for line.unread.
 }
 
 // Parse is the reverse of [Append], and checks the limits of the fields. The call is valid until the next Parse, and
@@ -63,7 +64,7 @@ func (p *Parser) Parse(text []byte) (Call, error) {
 	}
 
 	l := &p.line
-	l.unread = l.unread[:0]
+	l.unread = p.fields[:0]
 	l.err = nil
 	for hasField && len(l.unread) < maxFields {
 		var field []byte
@@ -110,7 +111,8 @@ func (l *line) begin(name string) []byte {
 func (l *line) take(name string) (value []byte, isGiven bool) {
 	for i, field := range l.unread {
 		if len(field) > len(name) && field[len(name)] == '=' && string(field[:len(name)]) == name {
-			l.unread = slices.Delete(l.unread, i, i+1)
+			l.unread[i] = l.unread[0]
+			l.unread = l.unread[1:]
 			return field[len(name)+1:], true
 		}
 	}

@@ -174,3 +174,17 @@ func TestSharedWritePermitsNothingForAProgramThatHasDied(t *testing.T) {
 		t.Error("the effect may begin")
 	}
 }
+
+// A method that is called through the interface call.Call would move each call of each program to the heap.
+func TestCallStaysOffTheHeap(t *testing.T) {
+	to := ledger.Caller{Session: ledger.New(new(memory.Cluster).Promote(false)).NewSession()}
+	must(to.Call(&call.Begin{Delivery: 7, Workflow: "orders", Message: "o-17"}))
+
+	allocations := testing.AllocsPerRun(100, func() {
+		must(to.Call(&call.Renew{Delivery: 7}))
+		to.Post(&call.Renew{Delivery: 7})
+	})
+	if allocations > 0 {
+		t.Errorf("two renewals take %v allocations, want none", allocations)
+	}
+}
