@@ -222,7 +222,8 @@ func TestRetriedFileMayWaitWhileItsFolderIsConsumed(t *testing.T) {
 		m.must(consumer.Note(&source))
 		f, _ := m.get("day.csv")
 		if got := m.troubles(&f.entry, &f.Envelope); (len(got) > 0) != c.wantTrouble {
-			t.Errorf("while %s reads %s, troubles = %v, want any: %v", c.workflow, c.folder+c.brokers, got, c.wantTrouble)
+			t.Errorf("while %s reads %s, troubles = %v, want any: %v",
+				c.workflow, c.folder+c.brokers, got, c.wantTrouble)
 		}
 		if !c.wantTrouble {
 			m.expectUnfinished(0)

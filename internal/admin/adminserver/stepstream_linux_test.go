@@ -138,7 +138,8 @@ func TestStreamsAreLimited(t *testing.T) {
 // piped serves a stream without a socket, for a test in a bubble.
 func piped(t *testing.T, g Steps) rawStream {
 	near, far := net.Pipe()
-	go newStepStream(newAPI(Config{Node: newFakeNode(), Steps: g}, nil), far, stream.Protocol).serve(context.Background(), far)
+	a := newAPI(Config{Node: newFakeNode(), Steps: g}, nil)
+	go newStepStream(a, far, stream.Protocol).serve(context.Background(), far)
 	t.Cleanup(func() { near.Close() })
 	s := rawStream{near, t, bufio.NewReader(near)}
 	if resp, err := http.ReadResponse(s.in, nil); err != nil || resp.Body.Close() != nil {

@@ -43,8 +43,9 @@ type Answer struct {
 	SetAside bool `json:"setAside,omitempty"`
 	// Rehearse asks a delivery that begins to let its handler begin again after completed work; see call.Results.
 	Rehearse bool `json:"rehearse,omitempty"`
-	// Excluded and StopMs come with call.Lease. Excluded has the numbers of the deliveries that are cancelled, or belong
-	// to an earlier term. StopMs is for how many more milliseconds a planned stop lets effects run, or 0 without one.
+	// Excluded and StopMs come with call.Lease. Excluded has the numbers of the deliveries that are cancelled, or
+	// belong to an earlier term. StopMs is for how many more milliseconds a planned stop lets effects run, or 0 without
+	// one.
 	Excluded []uint64 `json:"excluded,omitempty"`
 	StopMs   int64    `json:"stopMs,omitempty"`
 
@@ -71,8 +72,8 @@ type Answer struct {
 	// needsSlave says that the answer is valid only if a slave or a quorum has its commit; see call.Publish.
 	needsSlave bool
 
-	// The fields below say what a failed commit withdraws. That is the attempt with the number delivery if Until is set,
-	// and a producer of that attempt if publisher is.
+	// The fields below say what a failed commit withdraws. That is the attempt with the number delivery if Until is
+	// set, and a producer of that attempt if publisher is.
 	delivery    uint64
 	publisher   *reservation
 	run, parcel string

@@ -87,8 +87,8 @@ func (l *Ledger) unarchive(r *record.Record) error {
 	return l.archive.Unarchive(r.Workflow, r.ID)
 }
 
-// Archived returns the messages that exist only in the archive. key is an id, or what [codec.SecondKey] returns. An empty
-// workflow stands for all workflows.
+// Archived returns the messages that exist only in the archive. key is an id, or what [codec.SecondKey] returns. An
+// empty workflow stands for all workflows.
 func (l *Ledger) Archived(workflow, key string) []record.Record {
 	if l == nil || l.archive == nil {
 		return nil

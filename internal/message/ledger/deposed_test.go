@@ -59,9 +59,11 @@ func TestOnlyWhatADeposedMasterCanHaveBegunIsRepeated(t *testing.T) {
 		deposed []record.Record
 		want    []string
 	}{
-		"one master":           {[]record.Record{deposedAt(7)}, upTo7},
-		"two masters":          {[]record.Record{deposedAt(8), deposedAt(3)}, upTo8},
-		"an earlier producer":  {changed(func(r *record.Record) { r.Earlier = []string{"close"} }), append(upTo7, "close")},
+		"one master":  {[]record.Record{deposedAt(7)}, upTo7},
+		"two masters": {[]record.Record{deposedAt(8), deposedAt(3)}, upTo8},
+		"an earlier producer": {
+			changed(func(r *record.Record) { r.Earlier = []string{"close"} }), append(upTo7, "close"),
+		},
 		"no record":            {nil, all},
 		"a done message":       {changed((*record.Record).Complete), all},
 		"another hook":         {changed(func(r *record.Record) { r.Kind = record.Reported }), all},

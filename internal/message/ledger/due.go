@@ -12,15 +12,15 @@ import (
 // maxDueBytes limits the ids in one answer to call.Due.
 const maxDueBytes = 256 << 10
 
-// NoWorkflow is a name under which no program delivers messages. An call.Due for it lists nothing, so it is the cheapest
+// NoWorkflow is a name under which no program delivers messages. A call.Due for it lists nothing, so it is the cheapest
 // call that fails both on a slave and during a planned stop, in every release.
 const NoWorkflow = "(no workflow: a check of mastership)"
 
 // Agenda is a [Store] that finds the messages which wait, without decoding all records in flight.
 type Agenda interface {
-	// Due yields the records of a workflow whose [record.Record.Turn] has come, in the order of their turns. It is called
-	// without the store's lock. Each record is valid only in its iteration, and is only an outline: it has the key,
-	// the workflow, the stage, the numbers, the times and the story, but no other texts and no lists.
+	// Due yields the records of a workflow whose [record.Record.Turn] has come, in the order of their turns. It is
+	// called without the store's lock. Each record is valid only in its iteration, and is only an outline: it has the
+	// key, the workflow, the stage, the numbers, the times and the story, but no other texts and no lists.
 	Due(workflow string) iter.Seq[*record.Record]
 	// Outlines is like Due for all records of a workflow that are in flight. Those that are set aside come first.
 	Outlines(workflow string) iter.Seq[*record.Record]

@@ -13,7 +13,8 @@ import (
 )
 
 // A part of profiler.Each is an effect whose id is its number. When it completes, its entry and those of the effects
-// inside it are folded into a [record.Checkpoint], in the same write. So a record grows only with the parts that are not done.
+// inside it are folded into a [record.Checkpoint], in the same write. So a record grows only with the parts that are
+// not done.
 
 // checkpoint returns the checkpoint with this name, or nil.
 func (r *reservation) checkpoint(name string) *record.Checkpoint {

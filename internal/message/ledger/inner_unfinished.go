@@ -1,7 +1,6 @@
 package ledger
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
@@ -42,7 +41,7 @@ func (l *Ledger) noteUnfinished(r *reservation, inner record.Inner, outcome call
 		r.hasInnerAside = true
 
 		if stored.LacksResult() {
-			r.giveUpForResult(fmt.Sprintf("that concerns its inner message %s; retry that one first", describeInner(inner)))
+			r.giveUpForResult("that concerns its inner message " + describeInner(inner) + "; retry that one first")
 			return AnswerPermanent
 		}
 		if stored.LacksInner() && stored.Reason == record.IgnoredInner {

@@ -1,6 +1,6 @@
 // Package ledger is the state machine of a message. It records deliveries with their effects, and reported messages
-// with their producers (report*.go), and decides which may run. Each message has one [record.Record]. While an attempt is in
-// progress, the ledger owns that record, and otherwise the [Store] does.
+// with their producers (report*.go), and decides which may run. Each message has one [record.Record]. While an attempt
+// is in progress, the ledger owns that record, and otherwise the [Store] does.
 //
 // The ledger never runs a handler, because the source of a message decides when to deliver it again.
 //
@@ -116,8 +116,8 @@ type Ledger struct {
 	grace     time.Duration
 	// commandSignalledBy is the time by which the supervised command will have received the planned stop's signal.
 	commandSignalledBy time.Time
-	// unrecordedWork counts the calls of call.Work that have not ended, such as requests without an idempotency key. The
-	// stop waits for them until awaitWorkUntil.
+	// unrecordedWork counts the calls of call.Work that have not ended, such as requests without an idempotency key.
+	// The stop waits for them until awaitWorkUntil.
 	unrecordedWork int
 	awaitWorkUntil time.Time
 }
@@ -229,8 +229,8 @@ func (l *Ledger) load(key string) record.Record {
 var errKeysTaken = errors.New("messages of other workflows have both keys that this id can be stored under")
 
 // find returns the record of a message, which has StageNew if there is none. A record is normally stored under the
-// message's id. It is stored under "ID (WORKFLOW)", see [codec.SecondKey], if another workflow has used that id first, or if
-// the id itself has that form.
+// message's id. It is stored under "ID (WORKFLOW)", see [codec.SecondKey], if another workflow has used that id first,
+// or if the id itself has that form.
 func (l *Ledger) find(workflow, id string) (record.Record, error) {
 	var first record.Record
 	ambiguous := codec.IsLikeSecondKey(workflow, id)

@@ -7,7 +7,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
-// This file ends the messages that nobody is processing, without a delivery. None of its functions waits for the commit.
+// This file ends the messages that nobody is processing, without a delivery. None of its functions waits for the
+// commit.
 
 // Drop ends the wait for another delivery of an active message, so that the store may evict its record.
 func (l *Ledger) Drop(key string) error {

@@ -147,8 +147,8 @@ func (l *Ledger) isTaken(c *call.BeginReport) bool {
 // hasCompleted reports whether the workflow of a call has completed its message, by the store or by the archive.
 func (l *Ledger) hasCompleted(c *call.BeginReport) bool {
 	r, err := l.find(c.Workflow, c.Message)
-	if codec.IsLikeSecondKey(c.Workflow, c.Message) && r.Stage() == record.StageNew { // Unlike a delivery, it has its id as its key.
-		r = l.load(c.Message)
+	if codec.IsLikeSecondKey(c.Workflow, c.Message) && r.Stage() == record.StageNew {
+		r = l.load(c.Message) // Unlike a delivery, it has its id as its key.
 		if r.Stage() != record.StageNew {
 			return r.Kind != record.Delivery && r.IsDoneBy(c.Workflow) && !delivery.Differ(c.Stamp, r.Stamp)
 		}
@@ -217,7 +217,8 @@ func (l *Ledger) moveToSecondKey(r *record.Record) error {
 func reserveReport(last *record.Record, c *call.BeginReport, term uint64) *reservation {
 	p := &reporting{repeated: last.AllRepeated(), isInherited: last.Stage().IsInFlight()}
 	r := &reservation{report: p, term: term, onInterrupt: c.Interrupt}
-	r.Record = record.Record{Kind: record.Reported, Key: c.Message, Workflow: c.Workflow, Step: c.Workflow, Report: &p.Report}
+	r.Record = record.Record{Kind: record.Reported, Key: c.Message, Workflow: c.Workflow, Step: c.Workflow}
+	r.Report = &p.Report
 	r.ID = codec.IDIn(r.Key, r.Workflow, "")
 	r.Attempts = last.Attempts + 1
 	r.Failure = last.Failure

@@ -76,7 +76,8 @@ func (l *Ledger) beginParcel(of string, started *run) (before *record.Record) {
 	r := record.New(record.Parcel, last.Key, "", record.StageActive)
 	r.Step = started.Name
 	r.Attempts = last.Attempts + 1
-	r.Report = &record.Report{PartOf: of, Steps: []record.Step{{Name: started.Name, Kind: record.Producer, Attempt: r.Attempts}}}
+	producer := record.Step{Name: started.Name, Kind: record.Producer, Attempt: r.Attempts}
+	r.Report = &record.Report{PartOf: of, Steps: []record.Step{producer}}
 	l.saveParcel(&r)
 	return &last
 }

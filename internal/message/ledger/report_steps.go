@@ -65,7 +65,8 @@ func (s *Session) publish(r *reservation, c *call.Publish) (Answer, error) {
 		return Answer{State: Full}, nil
 	}
 
-	started := run{Step: record.Step{Name: c.Name, Kind: record.Producer, Run: c.Run}, digest: record.Cut(c.Digest, delivery.MaxStamp)}
+	started := run{Step: record.Step{Name: c.Name, Kind: record.Producer, Run: c.Run}}
+	started.digest = record.Cut(c.Digest, delivery.MaxStamp)
 	if c.Parcel != r.Key {
 		started.parcel = c.Parcel
 	}

@@ -79,7 +79,8 @@ type stepFailure struct{ step, text string }
 
 // noteFailure remembers why an effect or a step has failed.
 func (r *reservation) noteFailure(step, text string) {
-	r.failures = append(r.failures[max(0, len(r.failures)+1-maxSteps):], stepFailure{step, record.Cut(text, MaxError/2)})
+	kept := r.failures[max(0, len(r.failures)+1-maxSteps):]
+	r.failures = append(kept, stepFailure{step, record.Cut(text, MaxError/2)})
 }
 
 // setFailedStep sets r.Step to the effect or step that has made the handler fail. That is the first one whose error
@@ -183,7 +184,8 @@ func (r *reservation) beginEffect(c *call.Effect) (state AnswerState) {
 	switch {
 	case i >= 0 && indexOf(r.running, n) >= 0:
 		return Busy
-	case i >= 0 && r.Effects[i].State == record.EffectPermanent && r.IsUndo(n.name, n.id): // it was a plain effect when it failed
+	case i >= 0 && r.Effects[i].State == record.EffectPermanent && r.IsUndo(n.name, n.id):
+		// It was a plain effect when it failed.
 		r.Effects[i].State = record.EffectFailed
 		r.Effects[i].Result = nil
 	case i >= 0 && r.Effects[i].IsSettled():

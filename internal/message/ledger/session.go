@@ -231,8 +231,8 @@ func (l *Ledger) commitFor(all []Pending) (uncommitted, unreplicated error) {
 	return l.store.Commit(), nil
 }
 
-// withdrawStart takes back the start of a message or a producer whose answer is not valid after all, and returns the end
-// that follows from that. It returns nil for any other answer.
+// withdrawStart takes back the start of a message or a producer whose answer is not valid after all, and returns the
+// end that follows from that. It returns nil for any other answer.
 func (s *Session) withdrawStart(a *Answer, why error) call.Call {
 	switch {
 	case a.Until != nil:
@@ -317,8 +317,8 @@ func (s *Session) begin(c *call.Begin) (Answer, error) {
 	}
 
 	if a, refused := refusalAtBegin(&rec, c, term); refused {
-		if rec.Stage() == record.StageCancelled && rec.Kind != record.Delivery { // An operator can retry only a delivery.
-			rec.Kind = record.Delivery
+		if rec.Stage() == record.StageCancelled && rec.Kind != record.Delivery {
+			rec.Kind = record.Delivery // An operator can retry only a delivery.
 			_ = l.store.Save(new(rec)) // the next delivery tries that again
 		}
 		return a, nil
@@ -522,8 +522,8 @@ func (s *Session) permitEffect(r *reservation, c *call.Effect) (Answer, error) {
 	return Answer{term: r.term}, nil
 }
 
-// end carries out call.End. It sets the stage in which the delivery leaves its message, saves the record, and updates the
-// lists from which the operator gets advice.
+// end carries out call.End. It sets the stage in which the delivery leaves its message, saves the record, and updates
+// the lists from which the operator gets advice.
 func (s *Session) end(r *reservation, c *call.End) (Answer, error) {
 	l := s.ledger
 	c.Error = codec.Word(c.Reason, c.Error) // A record stores the reason in the wording of its error.

@@ -52,9 +52,9 @@ func (l *Ledger) awaitSignal() error {
 	return ErrBeforeSignal
 }
 
-// refuseForStop refuses a call.Begin during a planned stop, and if necessary stores the message so that Resume can run it
-// later. The refusal waits for the commit of that record if the program has not yet received the signal to stop, or if
-// the grace period that the call has requested lasts. Otherwise the program has to exit within its timeout, so the
+// refuseForStop refuses a call.Begin during a planned stop, and if necessary stores the message so that Resume can run
+// it later. The refusal waits for the commit of that record if the program has not yet received the signal to stop, or
+// if the grace period that the call has requested lasts. Otherwise the program has to exit within its timeout, so the
 // refusal is immediate, and the handover commits all such records together.
 func (s *Session) refuseForStop(rec record.Record, c *call.Begin, term uint64) (Answer, error) {
 	l := s.ledger

@@ -9,9 +9,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
-// This file updates the [record.Story], the history of a message's attempts, during a delivery. It is written only together
-// with other changes. A first attempt needs no story until something fails, and stores none until it has ended without
-// success.
+// This file updates the [record.Story], the history of a message's attempts, during a delivery. It is written only
+// together with other changes. A first attempt needs no story until something fails, and stores none until it has ended
+// without success.
 
 // noteAttempt adds the next attempt to the message's history, with the effects that it will skip. It is called before
 // the record changes for that attempt.
@@ -85,10 +85,10 @@ func (r *reservation) noteEnd(act record.Act, outcome call.Outcome, text string)
 	ended := &a.Acts[i]
 	switch {
 	case hasFailed:
-		ended.Outcome = record.Outcome(outcome)
+		ended.Outcome = outcome
 		ended.Error = record.Cut(text, record.MaxStoryError)
 	case outcome == call.Completed:
-		ended.Outcome = record.Outcome(outcome)
+		ended.Outcome = outcome
 	case outcome == call.Withdrawn:
 		a.Acts = slices.Delete(a.Acts, i, i+1)
 	}

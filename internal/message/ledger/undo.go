@@ -18,8 +18,8 @@ import (
 // its limits can still be undone.
 const maxUndoResult = 2407
 
-// noteUndo carries out call.Undo. Like an end, it is recorded in a planned stop and after the lease has expired, because
-// the next master has to know of an undo that this one refuses.
+// noteUndo carries out call.Undo. Like an end, it is recorded in a planned stop and after the lease has expired,
+// because the next master has to know of an undo that this one refuses.
 func (l *Ledger) noteUndo(r *reservation, c *call.Undo) Answer {
 	undo := codec.NewUndo(c.Name, c.ID)
 	i := slices.IndexFunc(r.Undos, func(u record.Undo) bool { return u.Key == undo.Key })

@@ -29,7 +29,8 @@ func (r *reservation) flagUnknown(end *call.End) {
 		// has failed permanently, in a message that has an undo.
 		case e.Nested:
 			e.Unknown = followsRefusal && (unreached || e.State == record.EffectFailed)
-		case e.State == record.EffectBegun: // if it has run in this delivery, the handler has got a result that is not stored
+		// If it has run in this delivery, the handler has got a result that is not stored.
+		case e.State == record.EffectBegun:
 			e.Unknown = unreached
 		case len(r.Undos) > 0: // an undo abandons the effect
 			e.Unknown = true

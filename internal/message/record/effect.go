@@ -110,6 +110,7 @@ func (r *Record) wasCutOffInEffect() bool {
 // inner delivery of a request, whose id may be the position of an item in that request.
 func (r *Record) HasBegunWork() bool { return r.HasEffects() || r.HasInner }
 
+// HasIncompleteEffect reports whether an effect has completed without an inner message.
 func (r *Record) HasIncompleteEffect() bool {
 	return slices.ContainsFunc(r.Effects, func(e Effect) bool { return e.Incomplete })
 }
