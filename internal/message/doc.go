@@ -5,9 +5,11 @@
 //
 //	record    says what is known about a message. It has no bytes, no lock and no store.
 //	codec     turns a value of the cache into a record, and back. Only it knows the stored conventions.
+//	call      has one type for each thing that a program can ask, and its line on the stream.
 //	ledger    decides whether a message or an effect may run, and makes each change of a record.
 //	stream    carries a program's calls to the ledger of its instance.
 //	archive   remembers a hash of each id whose record the cache has evicted.
+//	notices   keeps what programs report only for the status, such as a broker that they cannot read.
 //
 // Package mirror connects the ledger with the cache, and has the public view of a message.
 //

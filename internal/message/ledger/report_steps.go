@@ -204,7 +204,8 @@ func (l *Ledger) endRun(r *reservation, i int, end ending) {
 		p.Digests = record.WithName(p.Digests, ended.digest, record.MaxListed)
 	}
 
-	p.past = append(p.past, record.Step{Name: ended.Name, Kind: record.Producer, Outcome: end.outcome, Attempt: ended.Attempt})
+	listed := record.Step{Name: ended.Name, Kind: record.Producer, Outcome: end.outcome, Attempt: ended.Attempt}
+	p.past = append(p.past, listed)
 	p.past = record.TrimCalls(p.past, false)
 	p.repeated = ended.addIfRepeat(p.repeated)
 	if ended.parcel != "" {

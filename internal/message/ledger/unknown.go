@@ -48,6 +48,6 @@ func (r *reservation) flagUnknown(end *call.End) {
 
 // isLateStatus reports whether a delivery seems to have only stored an HTTP status. A web framework may write the
 // status after a delivery has ended, and package httphook then stores it with a second delivery. That one runs no
-// handler, so it calls no effect. The adapter does not label such a delivery, so it is recognised by its mode and
+// handler, so it calls no effect. The adapter does not label such a delivery, so it is recognised by its outcome and
 // its cut reply.
 func isLateStatus(end *call.End) bool { return end.Outcome == call.Permanent && end.Reply.Cut }

@@ -47,7 +47,7 @@ type Source struct {
 	// clean prepares the text of an error for the log and the status, and cuts it to limit bytes.
 	clean func(text string, limit int) string
 
-	// state is the state of the latest report, such as call.Reading, and since is when that state began.
+	// state is that of the latest report, and since is when it began.
 	state call.SourceState
 	since time.Time
 	// sent and logged are the times of the latest call to the instance, and of the latest warning.
