@@ -3,17 +3,14 @@
 package compat
 
 import (
-	"crypto/rand"
-	"encoding/json"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -22,19 +19,11 @@ var changedWaits = []string{
 	"longer", "shorter", "computed", "renamed", "endless", "hurried", "widened", "many", "added",
 }
 
-// startRun starts a run through the API, which is quicker than a subcommand.
-func (r *trial) startRun(workflow, id string) {
-	client := adminclient.NewFlowClient(r.cluster.Socket("a"))
-	defer client.CloseIdleConnections()
-	check(client.Start(r.t.Context(), flowapi.Run{Workflow: workflow, ID: id, Input: []byte("0")}))
-}
+func (r *trial) startRun(workflow, id string) { r.do("messages", "start", workflow, id, "0") }
 
 // sendSignal sends a signal to a run of the workflow orders. Its value is its name.
 func (r *trial) sendSignal(id, name string) {
-	client := adminclient.NewFlowClient(r.cluster.Socket("a"))
-	defer client.CloseIdleConnections()
-	signal := flowapi.Signal{Workflow: "orders", ID: id, Name: name, Key: rand.Text(), Value: must(json.Marshal(name))}
-	check(client.Send(r.t.Context(), signal))
+	r.do("messages", "send", "--workflow", "orders", id, name, strconv.Quote(name))
 }
 
 func deadlineOf(m admin.Message) time.Time {

@@ -178,7 +178,7 @@ func (l *life) newHost() *host {
 	check(os.Mkdir(h.dir+"/etc", 0o755))
 	if h.keys = l.keys; l.has("unit") && (l.database != nil || !l.has("database")) {
 		h.machine = machine.New(l.t, 1).Machines[0]
-		h.installUnits(l.workflowsSetting())
+		h.installUnits(l.serviceProgram(), l.workflowsSetting())
 	}
 	l.made = append(l.made, h)
 	return h

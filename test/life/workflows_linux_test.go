@@ -36,7 +36,7 @@ func (l *life) workflowsSetting() string {
 // installPython copies the program and the package to a place that all hosts see. It also links the test's Python
 // there, because the PATH of a host has only the system's.
 func (l *life) installPython() {
-	check(os.CopyFS(l.dir+"/python", os.DirFS("../../clients/python/src")))
+	check(os.CopyFS(l.dir+"/python", os.DirFS(l.pythonPackage())))
 	check(os.CopyFS(l.dir+"/python", os.DirFS("testdata")))
 
 	interpreter := must(exec.Command("python3", "-c", "import sys; print(sys.executable, end='')").Output())

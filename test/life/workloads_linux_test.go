@@ -44,7 +44,7 @@ func (l *life) command(h *host, environ []string) *exec.Cmd {
 		cmd = exec.Command(self, libraryVerb)
 		cmd.Env = environ
 	case !h.witness:
-		cmd.Args = append(cmd.Args, "--", self, serviceVerb)
+		cmd.Args = append(cmd.Args, "--", l.serviceProgram(), serviceVerb)
 		cmd.Env = []string{"LIFE_BUSY=" + unless(!l.has("busy"), "1")}
 	}
 	cmd.Env = append(cmd.Env, l.workflowsSetting())
@@ -53,10 +53,10 @@ func (l *life) command(h *host, environ []string) *exec.Cmd {
 
 // installUnits puts the service, its unit and the unit of the instance on a host that will boot systemd. The test is
 // the init system's policy and the network's manager, so neither a restart nor networkd acts by itself.
-func (h *host) installUnits(variable string) {
+func (h *host) installUnits(service, variable string) {
 	const units = "/etc/systemd/system/"
 	m := h.machine
-	m.Write(unitService, string(must(os.ReadFile(self))))
+	m.Write(unitService, string(must(os.ReadFile(service))))
 	m.Write(units+"orders.service", "[Service]\nEnvironment="+variable+"\nExecStart="+unitService+" "+serviceVerb+"\n")
 	m.Write(units+secondUnit, "[Service]\nExecStart=/bin/sleep infinity\n")
 	h.installTimer(units)
