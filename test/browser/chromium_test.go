@@ -196,9 +196,18 @@ func (p *page) eval(expression string) string {
 	return fmt.Sprint(got.Result.Value)
 }
 
-// text is what stands in an element.
+// text is what stands in an element, or nothing if the element belongs to a view that is not shown.
 func (p *page) text(id string) string {
-	return p.eval("(document.getElementById(" + quote(id) + ") || {}).textContent || ''")
+	return p.eval("(e => !e || e.closest('main > [id$=-view][hidden]') ? '' : e.textContent)" +
+		"(document.getElementById(" + quote(id) + "))")
+}
+
+// show goes to a view by its tab, and waits until that is shown.
+func (p *page) show(view string) {
+	p.c.t.Helper()
+	p.awaitTrue("true")
+	p.click(view + "-tab")
+	p.awaitTrue("document.body.dataset.view === " + quote(view))
 }
 
 // see waits until an element shows a text.
@@ -221,6 +230,22 @@ func (p *page) key(name string) {
 	for _, kind := range []string{"rawKeyDown", "keyUp"} {
 		p.c.call(p.session, "Input.dispatchKeyEvent", map[string]any{"type": kind, "key": name, "code": name}, nil)
 	}
+}
+
+// enter presses the key Enter.
+func (p *page) enter() {
+	for _, kind := range []string{"keyDown", "keyUp"} {
+		event := map[string]any{"type": kind, "key": "Enter", "code": "Enter", "text": "\r", "windowsVirtualKeyCode": 13}
+		p.c.call(p.session, "Input.dispatchKeyEvent", event, nil)
+	}
+}
+
+// confirmByKeyboard presses Enter on a button until its question is answered. A press counts only after a moment.
+func (p *page) confirmByKeyboard(id string) {
+	p.eval("at(" + quote(id) + ").focus()")
+	p.enter()
+	p.eval("clearTimeout(question.timer), question.since -= sureAfter")
+	p.enter()
 }
 
 // mouse moves the mouse or presses its button. The expressions x and y say where.

@@ -68,7 +68,7 @@ func TestConsole(t *testing.T) {
 		`orders +- +1 +- +1 +2 .*\nreports[ -]+20\d\d-.*\nstock +- +- +1 .*\nty\\u202epo +1 `)
 	expect("a", "workflows", 0, "no program defines the workflow ty")
 
-	p := chrome.openUnlocked(url(t, b))
+	p := chrome.openView(url(t, b), "messages")
 	p.see("workflows", "30 2 1 1 *, UTC")
 	p.see("workflows", `ty\u202epo`)
 	p.see("found", `ty\u202epo`)
@@ -77,7 +77,7 @@ func TestConsole(t *testing.T) {
 	}
 	p.fits()
 	p.picture("workflows")
-	p.eval("document.querySelector('#workflows [data-head=Sleeping] button').click()")
+	p.eval("document.querySelector('#workflows [data-head=Sleeping] a').click()")
 	lab.Wait(t, "one run is listed", soon, func() bool { return p.eval("at('found').rows.length") == "1" })
 	p.eval("document.querySelector('#found a').click()")
 	p.see("message-facts", "sleeping")

@@ -72,8 +72,10 @@ func look(t *testing.T, design, urlA, urlB string) {
 	see(pageA, "role", "master")
 	see(pageB, "role", "slave")
 	see(pageA, "facts", design)
+	pageA.show("messages")
 	see(pageA, "flying", "1")
 	see(pageA, "found", hostile)
+	pageA.show("cluster")
 	if got := pageA.eval("document.images.length"); got != "0" {
 		t.Errorf("the id of a message has become %s images", got)
 	}
@@ -88,6 +90,7 @@ func look(t *testing.T, design, urlA, urlB string) {
 	// Without the token the section about the cache has only what the status says.
 	pageA.write("token", "")
 	see(pageA, "cache-note", "needs the token")
+	see(pageA, "events-note", "They need the token.")
 	if got := pageA.text("caches"); !strings.Contains(got, "Copy on b") || strings.Contains(got, "Memory") {
 		t.Errorf("without the token the section is %q, want only what the status says", got)
 	}
@@ -105,6 +108,7 @@ func look(t *testing.T, design, urlA, urlB string) {
 	}
 
 	pageA.write("token", token)
+	pageA.awaitTrue("!at('events-note').textContent")
 	pageA.confirm("switchover")
 	see(pageA, "answer", "Handed over to ")
 	see(pageA, "role", "slave")

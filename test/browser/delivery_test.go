@@ -38,12 +38,9 @@ func TestEffectIsInDoubtOnlyOnceItsMasterIsGone(t *testing.T) {
 	chromium := startChromium(t)
 	var p *page
 	for _, i := range []*lab.Instance{a, b} {
-		p = chromium.openUnlocked(url(t, i))
+		p = chromium.openView(url(t, i), "messages")
 		p.see("flying", "1 in flight")
 		p.see("found", "ship")
-		if p.eval("lookAtFlights().then(() => at('flights-title').checkVisibility())") != "false" {
-			t.Errorf("%s shows a heading for further messages in flight, although there are none", i.Name)
-		}
 		p.fits()
 		p.picture("shipping " + i.Name)
 		if strings.Contains(p.eval("at('found').innerText"), "doubt") {
@@ -54,13 +51,7 @@ func TestEffectIsInDoubtOnlyOnceItsMasterIsGone(t *testing.T) {
 		}
 	}
 
-	// A message that the search does not find is listed below it.
-	p.write("search", "nothing")
-	p.see("flights", "o-17")
-	if got := p.eval("document.body.innerText"); !strings.Contains(got, "Only the master's page") {
-		t.Errorf("the slave's page lacks the note below the messages in flight:\n%s", got)
-	}
-	p.write("search", "")
+	p.see("found-note", "Only the master's page")
 
 	a.Signal(syscall.SIGKILL)
 	p.see("found", "awaits next delivery")

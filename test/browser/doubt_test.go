@@ -33,7 +33,7 @@ func TestRequestInDoubtFitsADesktopAndSaysWhatMayHaveHappened(t *testing.T) {
 		return errors.New("status 502")
 	})
 
-	p := startChromium(t).openUnlocked(url(t, a))
+	p := startChromium(t).openView(url(t, a), "messages")
 	p.see("found", "awaits next delivery")
 	p.picture("in doubt")
 	p.size(1280, "light")

@@ -47,7 +47,7 @@ func TestProblemLinksToItsMessageWhichShowsItsParts(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	p := startChromium(t).openUnlocked(url(t, a))
+	p := startChromium(t).openView(url(t, a), "messages")
 	p.see("problems", "list unfinished")
 	p.see("found", "2 done")
 	p.fits()
@@ -58,14 +58,14 @@ func TestProblemLinksToItsMessageWhichShowsItsParts(t *testing.T) {
 	p.see("message-facts", "2 done")
 	p.see("troubles", "interlok-ha messages retry")
 	p.fits()
-	const cutOff = "[...at('message').querySelectorAll('dd, .finding, .finding *')].filter((e) => e.scrollHeight > " +
+	const cutOff = "[...at('message-view').querySelectorAll('dd, .finding, .finding *')].filter((e) => e.scrollHeight > " +
 		"e.clientHeight + 1 || e.scrollWidth > e.clientWidth + 1).length"
 	if got := p.eval(cutOff); got != "0" {
 		t.Errorf("a phone cuts off %s parts of the message's page, want none", got)
 	}
 	p.picture("parts")
 
-	p.eval("document.querySelector('#problems a[href^=\"#state\"]').click()")
+	p.eval("document.querySelector('#problems a[href*=state]').click()")
 	lab.Wait(t, "only the two files are listed", soon, func() bool { return p.number("at('found').rows.length") == 2 })
 	if got := p.faults(url(t, a)); len(got) > 0 {
 		t.Errorf("the page has the faults %q, want none", got)

@@ -65,7 +65,7 @@ func TestMessages(t *testing.T) {
 		t.Errorf("show on the slave:\n%s", got)
 	}
 
-	p := chrome.openUnlocked(url(t, b))
+	p := chrome.openView(url(t, b), "messages")
 	p.see("found", id)
 	p.write("search", "nothing")
 	p.see("found-note", "No message was found.")

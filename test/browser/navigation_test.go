@@ -5,6 +5,7 @@ package browser
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -40,7 +41,7 @@ func linkTo(id string) string {
 
 // goBack returns to the list, and waits until that shows a message.
 func (d desk) goBack(id string) {
-	d.eval("location.hash = ''")
+	d.click("back")
 	lab.Wait(d.t, "the list shows "+id, soon, func() bool { return d.eval(linkTo(id)+".checkVisibility()") == "true" })
 }
 
@@ -82,14 +83,16 @@ func TestMovingBetweenMessages(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	d := desk{chrome.openUnlocked(url(t, a)), t, c, program}
+	d := desk{chrome.openView(url(t, a), "messages"), t, c, program}
 	d.see("master", "a is master")
 	d.checkSelection()
 	d.checkLateAnswers()
 	d.checkConfirmation()
 	d.checkFocus()
+	d.checkKeyboard()
 	d.checkPageOfARun()
-	if got := d.faults(url(t, a)); len(got) > 0 {
+	isRefusedDrain := func(fault string) bool { return strings.HasSuffix(fault, "/v1/drain") }
+	if got := slices.DeleteFunc(d.faults(url(t, a)), isRefusedDrain); len(got) > 0 {
 		t.Errorf("the page has the faults %q, want none", got)
 	}
 }
@@ -103,7 +106,7 @@ func (d desk) checkSelection() {
 	d.visit("first")
 	d.eval(selectKey)
 	d.visit("second")
-	if got := d.text("message"); strings.Contains(got, firstKey) || !strings.Contains(got, secondKey) {
+	if got := d.text("message-view"); strings.Contains(got, firstKey) || !strings.Contains(got, secondKey) {
 		d.t.Errorf("the page of the second message is %q, want only its own key %s", got, secondKey)
 	}
 
@@ -148,12 +151,16 @@ func (d desk) checkConfirmation() {
 
 	d.eval("at('orders-box').open = true")
 	for _, id := range []string{"cancel", "drain", "switchover"} {
+		if id != "cancel" {
+			d.show("cluster")
+		}
 		d.eval("setQuestion(null), at(" + quote(id) + ").scrollIntoView()")
 		d.doubleClick(id)
 		d.expect("posts", "0")
 		d.expect("question.id", id)
 	}
 
+	d.visit("third")
 	d.eval("setQuestion(null), at('cancel').click(), at('cancel').click()")
 	d.expect("posts", "0")
 }
@@ -173,14 +180,17 @@ func (p *page) doubleClick(id string) {
 
 // checkFocus redraws the whole page under each kind of control, while new messages arrive and rows change places.
 func (d desk) checkFocus() {
-	const redraw = "Promise.all([look(), lookAtHistory(), lookAtCache(), lookAtWorkflows(), lookAtFlights(), search()])"
+	const redraw = "Promise.all([look(), lookAtHistory(), lookAtCache(), lookAtWorkflows(), search()])"
 	d.goBack("third")
 	d.expect("document.activeElement.textContent", "third")
 
 	d.eval(redraw)
 	for i, control := range []string{
-		linkTo("first"), "at('workflows').querySelector('button')", "bars().at(-1)",
+		linkTo("first"), "at('workflows').querySelector('a')", "bars().at(-1)",
 	} {
+		if strings.HasPrefix(control, "bars") {
+			d.show("cluster")
+		}
 		d.eval("window.control = " + control + ", control.focus()")
 		d.fail("newer " + strings.Repeat("x", i))
 		if i == 0 {
@@ -190,6 +200,27 @@ func (d desk) checkFocus() {
 		d.eval(redraw)
 		d.expect("document.activeElement === control && control === "+control, "true")
 	}
+}
+
+// checkKeyboard presses buttons that then vanish, and one whose order is refused.
+func (d desk) checkKeyboard() {
+	d.fail("by keyboard")
+	d.visit("by keyboard")
+	for _, tt := range []struct{ button, state string }{{"cancel", "cancelled"}, {"retry", "in-flight"}} {
+		d.confirmByKeyboard(tt.button)
+		d.see("message-state", tt.state)
+		d.expect("at("+quote(tt.button)+").hidden", "true")
+		d.expect("document.activeElement.id", "message-controls")
+	}
+
+	d.show("cluster")
+	d.confirmByKeyboard("drain")
+	d.see("answer", "no other instance may become master")
+	d.expect("document.activeElement.id", "drain")
+	d.expect(`/^interlok-ha drain .*--force$/.test(at("answer").querySelector("code").textContent)`, "true")
+	d.expect(`at("answer").textContent.includes("add --force")`, "false")
+	d.see("answer", "Run on a:")
+	d.picture("refused drain")
 }
 
 // checkPageOfARun follows a durable run through a retry, while the keyboard is on its page.

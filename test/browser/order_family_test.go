@@ -37,7 +37,7 @@ func TestKeptTurn(t *testing.T) {
 	}
 	c.Do("messages", "cancel", cancelled, "--instance", "a")
 
-	p := chrome.openUnlocked(url(t, a))
+	p := chrome.openView(url(t, a), "messages")
 	p.see("found", "behind provision/")
 	p.picture("kept-list")
 

@@ -26,7 +26,7 @@ func TestOrderKey(t *testing.T) {
 	giveUp(t, c.Socket("a"), holder)
 	c.Do("messages", "start", "orders", "unrelated", "--order-key", "other", "--instance", "a")
 
-	p := chrome.openUnlocked(url(t, a))
+	p := chrome.openView(url(t, a), "messages")
 	p.see("found", "behind "+holder+", order key "+hostile)
 	p.see("found", "unrelated")
 	p.write("search-order-key", hostile)

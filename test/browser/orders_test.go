@@ -68,6 +68,7 @@ func TestSlaveCancelsAndDeadPageLinksToTheOthers(t *testing.T) {
 
 	p := startChromium(t).openUnlocked(url(t, b))
 	p.see("cache-note", "The master reported")
+	p.show("messages")
 	p.see("found", "o-1")
 	p.eval(linkTo("o-1") + ".click()")
 	p.see("message-state", "given-up")

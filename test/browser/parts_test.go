@@ -34,7 +34,7 @@ func TestGivenUpFileShowsItsPartsAndOffersARetry(t *testing.T) {
 	})
 
 	const parts = "1 done, 0 open, 1 rejected, 0 repeated"
-	p := startChromium(t).openUnlocked(url(t, a))
+	p := startChromium(t).openView(url(t, a), "messages")
 	p.see("found", parts)
 
 	p.eval("document.querySelector('#found a').click()")

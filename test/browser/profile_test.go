@@ -37,22 +37,19 @@ func TestSlaveShowsTheSlowStepOnTopAndNamesAsText(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	p := startChromium(t).openUnlocked(url(t, b))
+	p := startChromium(t).openView(url(t, b), "profile")
 	p.size(760, "light")
 	p.see("profile", "200 ms")
-	p.see("profile-note", "Measured on a since")
-	p.see("workflows", workflow)
 	const bar = "at('profile').rows[1].querySelector('i')"
 	for expression, want := range map[string]string{
 		"at('profile').rows[1].cells[0].textContent":                                    "ship",
 		"Math.round(20 * " + bar + ".offsetWidth / " + bar + ".parentNode.offsetWidth)": "15",
 		"at('profile').rows[3].cells[0].textContent":                                    markup,
-		"at('profile').rows[3].cells[4].textContent":                                    "600 µs",
+		"at('profile').rows[3].cells[6].textContent":                                    "600 µs",
 		bar + ".offsetLeft":      "0",
 		"document.images.length": "0",
-		"at('profile').querySelector('span').getClientRects().length":   "1", // the name is on one line
-		"at('workflows').querySelector('span').getClientRects().length": "1",
-		"document.documentElement.scrollWidth <= innerWidth":            "true",
+		"at('profile').querySelector('span').getClientRects().length": "1", // the name is on one line
+		"document.documentElement.scrollWidth <= innerWidth":          "true",
 	} {
 		if got := p.eval(expression); got != want {
 			t.Errorf("%s is %q, want %q", expression, got, want)
@@ -60,6 +57,8 @@ func TestSlaveShowsTheSlowStepOnTopAndNamesAsText(t *testing.T) {
 	}
 	p.fits()
 	p.picture("profile")
+
+	p.checkPictures()
 	if got := p.faults(url(t, b)); len(got) > 0 {
 		t.Errorf("the page: %q", got)
 	}

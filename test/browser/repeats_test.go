@@ -33,7 +33,7 @@ func TestRepeats(t *testing.T) {
 		}
 	}
 
-	p := startChromium(t).openUnlocked(url(t, a))
+	p := startChromium(t).openView(url(t, a), "messages")
 	p.see("workflows", "orders")
 	p.see("found", "in doubt: ship")
 	p.fits()

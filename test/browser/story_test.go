@@ -37,7 +37,7 @@ func TestSearchAndStoryWith200MessagesInFlight(t *testing.T) {
 		})
 	}
 
-	p := startChromium(t).openUnlocked(url(t, a))
+	p := startChromium(t).openView(url(t, a), "messages")
 	expectNone := func(what, count string) {
 		t.Helper()
 		if got := p.eval(count); got != "0" {
@@ -47,7 +47,7 @@ func TestSearchAndStoryWith200MessagesInFlight(t *testing.T) {
 	const emptyColumns = `[...document.querySelectorAll('th')].filter((th) => th.checkVisibility() &&
 		[...th.closest('table').tBodies[0].rows].every((row) => !row.cells[th.cellIndex].innerHTML)).length`
 	p.see("found", "status 502, after: "+hostile)
-	p.see("flights-note", "lists above")
+	p.see("found-note", "1 to 20 of 200")
 	p.see("workflows", "200")
 	p.fits()
 	p.picture("200 in flight")

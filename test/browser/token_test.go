@@ -37,6 +37,11 @@ func withAPI(t *testing.T, set ...string) []string {
 // openUnlocked opens a dashboard by a link with the token, as `dev` prints one.
 func (c *chromium) openUnlocked(url string) *page { return c.open(url + "/#token=" + token) }
 
+// openView opens one view with the token.
+func (c *chromium) openView(url, view string) *page {
+	return c.open(url + "/#/" + view + "?token=" + token)
+}
+
 func privateFile(t *testing.T, content []byte) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "private")
@@ -44,6 +49,28 @@ func privateFile(t *testing.T, content []byte) string {
 		t.Fatal(err)
 	}
 	return file
+}
+
+// checkToken enters the token as people paste it, and reloads the page.
+func (p *page) checkToken() {
+	p.expect("at('token').getBoundingClientRect().bottom < 250", "true")
+
+	p.write("token", "“"+token+"”")
+	p.see("token-note", "This token is wrong. Enter it without quotes.")
+	p.expect("at('lost').hidden", "true")
+
+	p.write("token", " \u00a0"+token+" ")
+	p.see("token-note", "The token is accepted")
+	p.reload()
+	p.see("token-note", "The token is accepted")
+
+	// Another tab has a token of its own.
+	p.c.open(p.eval("location.href")).see("token-note", "Without the token")
+}
+
+func (p *page) reload() {
+	p.eval("window.isOld = true, location.reload()")
+	p.awaitTrue("!window.isOld")
 }
 
 func TestTokenUnlocksTheDashboardOnANetworkAddressWithTLS(t *testing.T) {
@@ -73,8 +100,7 @@ func TestTokenUnlocksTheDashboardOnANetworkAddressWithTLS(t *testing.T) {
 	p := chrome.open("https://" + remoteAddress + ":8710")
 	p.see("master", "a is master")
 	p.see("problems", admin.ProblemInFlight)
-	p.see("locked", "Without the token")
-	p.see("found-note", "needs the token")
+	p.see("token-note", "Without the token")
 	p.see("cache-note", "needs the token")
 	p.see("caches", "FAILOVER_CACHE")
 	if text := p.eval("document.body.textContent"); strings.Contains(text, id) || strings.Contains(text, "hunter2") {
@@ -83,23 +109,21 @@ func TestTokenUnlocksTheDashboardOnANetworkAddressWithTLS(t *testing.T) {
 	p.fits()
 	p.picture("locked")
 
-	p.click("unlock")
-	if got := p.eval("document.activeElement.id"); got != "token" {
-		t.Errorf("the button has moved the focus to %q, want the token's field", got)
-	}
+	p.show("messages")
+	p.see("found-note", "needs the token")
 	p.write("token", "mistyped")
-	p.see("locked", "does not accept this token")
+	p.see("token-note", "This token is wrong.")
 	p.see("found-note", "the token is wrong")
 
 	p.write("token", token)
+	p.see("token-note", "is accepted")
 	p.see("problems", id)
 	p.see("found", id)
+	p.show("profile")
+	p.see("profile", "mail")
+	p.show("cluster")
 	p.see("facts", "hunter2")
 	p.see("caches", "Memory")
-	p.see("profile-note", "Measured on a")
-	if p.eval("at('locked').checkVisibility()") != "false" {
-		t.Error("the unlocked page still asks for the token")
-	}
 	p.picture("unlocked")
 }
 

@@ -165,13 +165,8 @@ func (a *api) routes() []route {
 		{"POST", declarePath, a.declare},
 		{"GET", "/v1/openapi.json", a.openAPI},
 		{"GET", "/metrics", a.sendMetrics},
-		{"GET", "/{$}", a.dashboard},
-		{"GET", "/dashboard.css", a.dashboard},
-		{"GET", "/dashboard.js", a.dashboard},
-		{"GET", "/trace.js", a.dashboard},
-		{"GET", "/messages.js", a.dashboard},
-		{"GET", "/profile.js", a.dashboard},
 	}
+	all = append(all, a.dashboardRoutes()...)
 	for path, check := range map[string]func(admin.Status) (probeAnswer, bool){
 		"/healthz": alive, "/readyz": ready, "/slave": isRole(admin.RoleSlave), "/replica": isRole(admin.RoleSlave),
 		"/master": isRole(admin.RoleMaster), "/primary": isRole(admin.RoleMaster), "/leader": isRole(admin.RoleMaster),

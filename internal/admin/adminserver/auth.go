@@ -31,13 +31,7 @@ type authMiddleware struct {
 
 // publicPaths contains the paths that anybody may read without a token, as far as public.go allows. The value is true
 // for health probes. They skip the Host header check, because load balancers may send any host name.
-var publicPaths = map[string]bool{
-	"/":                false,
-	"/dashboard.css":   false,
-	"/dashboard.js":    false,
-	"/messages.js":     false,
-	"/profile.js":      false,
-	"/trace.js":        false,
+var publicPaths = withDashboard(map[string]bool{
 	"/v1/status":       false,
 	"/v1/history":      false,
 	"/v1/members":      false,
@@ -51,6 +45,14 @@ var publicPaths = map[string]bool{
 	"/leader":  true,
 	"/slave":   true,
 	"/replica": true,
+})
+
+// withDashboard adds the files of the dashboard to the public paths.
+func withDashboard(paths map[string]bool) map[string]bool {
+	for file := range dashboardTypes {
+		paths[file] = false
+	}
+	return paths
 }
 
 // operationPaths contains the paths of operations, such as a switchover. Each operation that is requested

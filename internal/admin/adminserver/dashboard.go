@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"embed"
 	"net/http"
+	"path"
 	"strings"
 )
 
@@ -16,13 +17,30 @@ const dashboardPolicy = "default-src 'none'; script-src 'self'; style-src 'self'
 	"connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // dashboardTypes contains the content type of each file of the dashboard, by path.
-var dashboardTypes = map[string]string{
-	"/":              "text/html; charset=utf-8",
-	"/dashboard.css": "text/css; charset=utf-8",
-	"/trace.js":      "text/javascript; charset=utf-8",
-	"/messages.js":   "text/javascript; charset=utf-8",
-	"/profile.js":    "text/javascript; charset=utf-8",
-	"/dashboard.js":  "text/javascript; charset=utf-8",
+var dashboardTypes = listDashboard()
+
+func listDashboard() map[string]string {
+	byExtension := map[string]string{".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8"}
+	types := map[string]string{"/": "text/html; charset=utf-8"}
+
+	files, _ := dashboardFiles.ReadDir("dashboard") // cannot fail, because the files are compiled in
+	for _, file := range files {
+		if kind, isAsset := byExtension[path.Ext(file.Name())]; isAsset {
+			types["/"+file.Name()] = kind
+		}
+	}
+	return types
+}
+
+// dashboardRoutes returns a route for each file of the dashboard.
+func (a *api) dashboardRoutes() (all []route) {
+	for file := range dashboardTypes {
+		if file == "/" {
+			file = "/{$}" // Otherwise the pattern would match all paths.
+		}
+		all = append(all, route{"GET", file, a.dashboard})
+	}
+	return all
 }
 
 // dashboard sends a file of the dashboard. The page requests its data from the other paths of the API.

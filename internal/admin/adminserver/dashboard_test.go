@@ -2,6 +2,7 @@ package adminserver
 
 import (
 	"io/fs"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -62,43 +63,30 @@ func TestDashboardFiles(t *testing.T) {
 			}
 		}
 	}
-	page, scripts := text["index.html"], text["dashboard.js"]+text["messages.js"]+text["trace.js"]+text["profile.js"]
+	page := text["index.html"]
+	scripts := strings.Join(slices.Collect(maps.Values(text)), "\n")
 	for _, inline := range []string{`<style`, `<script>`, `\son[a-z]+=`} {
 		if regexp.MustCompile(inline).MatchString(page) {
 			t.Errorf("the page has %s", inline)
 		}
 	}
-	for _, m := range regexp.MustCompile(`\b(?:at|text|rows|order)\("([a-z-]+)"`).FindAllStringSubmatch(scripts, -1) {
+	for _, m := range regexp.MustCompile(`\b(?:at|text|draw|rows|order|setHidden|drawPath)\("([a-z0-9-]+)"[,)]`).FindAllStringSubmatch(scripts, -1) {
 		if !strings.Contains(page, `id="`+m[1]+`"`) {
 			t.Errorf("the page has no id %s", m[1])
 		}
 	}
-	for _, m := range regexp.MustCompile(`"(v1/[a-z-]+)`).FindAllStringSubmatch(scripts, -1) {
+	for _, m := range regexp.MustCompile(`"(v1/[a-z./-]+)[?"]`).FindAllStringSubmatch(scripts, -1) {
+		if strings.HasSuffix(m[1], "/") { // The script appends the name of an order.
+			continue
+		}
 		if _, pattern := newAPI(Config{Node: newFakeNode()}, nil).mux.Handler(httptest.NewRequest("GET", "/"+m[1], nil)); pattern == "/" {
 			t.Errorf("the script asks for %s, which is no path", m[1])
 		}
 	}
 }
 
-// The list of what is in flight has a heading for each cell, says what may be out already, and has
-// words for all that can be done about a message.
-func TestDashboardFlights(t *testing.T) {
-	page, _ := dashboardFiles.ReadFile("dashboard/index.html")
-	script, _ := dashboardFiles.ReadFile("dashboard/dashboard.js")
-	head := regexp.MustCompile(`(?s)flights-title">.*?<thead>(.*?)</thead>`).FindStringSubmatch(string(page))
-	cells := regexp.MustCompile(`(?s)rows\("flights", page.*?=> \[(.*?)\]\)\);`).FindStringSubmatch(string(script))
-	if head == nil || cells == nil {
-		t.Fatal("no list")
-	}
-	if n := strings.Count(head[1], "</th>"); n != 7 {
-		t.Errorf("%d headings, want 7", n)
-	}
-	shown := []string{"e.key", "e.workflow", "todoOf(e", "e.open", "doubtsOf(e", "e.published", "e.ageMs"}
-	for _, field := range shown {
-		if !strings.Contains(cells[1], field) {
-			t.Errorf("no cell shows %s", field)
-		}
-	}
+func TestDashboardHasWordsForAllThatCanBeDoneAboutAMessage(t *testing.T) {
+	script, _ := dashboardFiles.ReadFile("dashboard/messages.js")
 	for _, todo := range enums["CacheEntry.todo"] {
 		if !strings.Contains(string(script), " "+todo+`: "`) {
 			t.Errorf("the script has no words for %s", todo)

@@ -398,21 +398,6 @@ var operations = []operation{
 			{admin.MessagesCancel, `{"id":"1"}`, 200}, {admin.MessagesCancel, `{"id":"1","timeoutMs":-1}`, 400},
 		},
 	},
-	{
-		path: "/trace.js", methods: reads, summary: "The dashboard's chart of one run",
-		answers: map[int]any{200: metricsText{}}, kind: dashboardTypes["/trace.js"],
-		tries: []try{{"/trace.js", "", 200}},
-	},
-	{
-		path: "/profile.js", methods: reads, summary: "The dashboard's table of the times of steps",
-		answers: map[int]any{200: metricsText{}}, kind: dashboardTypes["/profile.js"],
-		tries: []try{{"/profile.js", "", 200}},
-	},
-	{
-		path: "/messages.js", methods: reads, summary: "The dashboard's search, and its page of one message",
-		answers: map[int]any{200: metricsText{}}, kind: dashboardTypes["/messages.js"],
-		tries: []try{{"/messages.js", "", 200}},
-	},
 	{path: "/v1/switchover", methods: "POST", summary: "Hand mastership over, and wait until the service works",
 		params:  []string{"serviceWaitMs"},
 		body:    admin.SwitchoverBody{},
@@ -513,22 +498,16 @@ var operations = []operation{
 		answers: map[int]any{200: probeAnswer{}, 503: probeAnswer{}}, tries: []try{{"/slave", "", 503}}},
 	{path: "/", methods: reads, summary: "Return the dashboard", answers: map[int]any{200: metricsText{}},
 		kind: dashboardTypes["/"], tries: []try{{"/", "", 200}}},
-	{
-		path:    "/dashboard.css",
-		methods: reads,
-		summary: "How it looks",
-		answers: map[int]any{200: metricsText{}},
-		kind:    dashboardTypes["/dashboard.css"],
-		tries:   []try{{"/dashboard.css", "", 200}},
-	},
-	{
-		path:    "/dashboard.js",
-		methods: reads,
-		summary: "What it does",
-		answers: map[int]any{200: metricsText{}},
-		kind:    dashboardTypes["/dashboard.js"],
-		tries:   []try{{"/dashboard.js", "", 200}},
-	},
+	asset("/dashboard.css", "The dashboard's style"),
+	asset("/dashboard.js", "The dashboard's frame"),
+	asset("/page.js", "The dashboard's helpers"),
+	asset("/cluster.js", "The dashboard's view of the cluster"),
+	asset("/timeline.js", "The dashboard's timeline of masters"),
+	asset("/orders.js", "The dashboard's buttons"),
+	asset("/messages.js", "The dashboard's search"),
+	asset("/message.js", "The dashboard's page of one message"),
+	asset("/trace.js", "The dashboard's chart of one message"),
+	asset("/profile.js", "The dashboard's view of the profile"),
 	{path: "/replica", methods: probes,
 		summary: "Answer as /slave does",
 		answers: map[int]any{200: probeAnswer{}, 503: probeAnswer{}}, tries: []try{{"/replica", "", 503}}},
@@ -1062,4 +1041,12 @@ func describeProblems() string {
 		text += fmt.Sprintf("\n- `%s`: %s %s", p.Code, p.Meaning, p.Remedy)
 	}
 	return text
+}
+
+// asset describes a file that the dashboard's page loads.
+func asset(path, summary string) operation {
+	return operation{
+		path: path, methods: reads, summary: summary,
+		answers: map[int]any{200: metricsText{}}, kind: dashboardTypes[path], tries: []try{{path, "", 200}},
+	}
 }

@@ -1,5 +1,5 @@
-// The chart on the page of a run: a row for each call of a step, grouped by branch, on one time axis. It uses the
-// helpers of dashboard.js and messages.js.
+// The chart on the page of a message: a row for each call of a step, on one time axis. The rows of a run are grouped by
+// branch, and those of another message by attempt.
 "use strict";
 
 const shortestCut = 2000; // ms; a pause below this is always drawn to scale
@@ -89,6 +89,53 @@ function byBranch(list, depth = 0) {
   });
 }
 
+// takeoverRow returns the row between two attempts on different masters. Its bar is the time in which nobody was master
+// or the service did not work yet. If the history does not have that time, the row has only a mark.
+function takeoverRow(before, attempt) {
+  const began = Date.parse(attempt.time), terms = lastHistory?.terms || [];
+  const i = terms.findLastIndex((term) => term.instance === attempt.instance && Date.parse(term.from) <= began);
+  const within = (time) => Math.min(began, Math.max(before.to, time));
+
+  const bar = { kind: "mark bad", from: began, to: began, words: attempt.instance + " has taken over" };
+  if (terms[i - 1]?.to) {
+    const [firstOutage] = terms[i].outagesMs || [];
+    const startMs = firstOutage?.[0] === 0 ? firstOutage[1] : 0;
+    bar.from = within(Date.parse(terms[i - 1].to));
+    bar.to = within(Date.parse(terms[i].from) + startMs);
+    if (bar.to > bar.from) bar.kind = "bad";
+  }
+  return { label: "takeover by " + attempt.instance, heading: true, depth: 0, bars: [bar] };
+}
+
+// storyRows returns the rows of a message that is no run: each attempt, its steps whose times are known, and the
+// takeovers between the attempts. now is the present time of the instance.
+function storyRows(story, now) {
+  const list = [];
+  let attempt = null; // This is the bar of the latest attempt, which grows with its events.
+
+  for (const e of story) {
+    const from = Date.parse(e.time);
+    const words = e.type + (e.error ? ": " + e.error.split("\n")[0] : "");
+
+    if (e.type === "attempt" && e.time) {
+      if (attempt && attempt.instance !== e.instance) list.push(takeoverRow(attempt, e));
+      attempt = { kind: "whole busy", from, to: from, instance: e.instance, number: e.attempt, words: "in progress" };
+      list.push({ label: `attempt ${e.attempt} on ${e.instance}`, heading: true, depth: 0, bars: [attempt] });
+    } else if (!attempt || e.attempt !== attempt.number) {
+      continue; // only the table of events has these
+    } else if (!e.step) { // the end of the attempt
+      Object.assign(attempt, { kind: "whole " + (kinds[e.type] || ""), to: Math.max(attempt.to, from || 0), words });
+    } else if (e.time) {
+      const to = e.type === "in-progress" ? Math.max(from, now) : from + (e.tookUs || 0) / 1000;
+      const hasNoLength = to === from && e.type !== "completed";
+      const bar = { kind: (hasNoLength ? "mark " : "") + (kinds[e.type] || ""), from, to, works: true, words };
+      list.push({ label: e.label || e.step, depth: 1, bars: [bar], remark: hasNoLength ? e.type : "" });
+      attempt.to = Math.max(attempt.to, to);
+    }
+  }
+  return list;
+}
+
 const extent = (list) => ({ from: Math.min(...list.map((b) => b.from)), to: Math.max(...list.map((b) => b.to)) });
 
 // timeAxis maps times to percent. It shortens long pauses, or a sleep of a day would leave no room for any step.
@@ -108,15 +155,17 @@ function timeAxis(list) {
 }
 
 function drawTrace(m) {
-  at("trace").hidden = !m.run;
-  if (!m.run) return;
-  const list = byBranch(traceRows(m, Date.parse(m.updated) + (m.state === "running" ? m.ageMs : 0)));
+  const changed = Date.parse(m.updated), now = changed + m.ageMs;
+  const list = m.run ? byBranch(traceRows(m, m.state === "running" ? now : changed)) : storyRows(m.story || [], now);
+  at("trace").hidden = !m.run && list.length < 2;
+  if (at("trace").hidden) return;
+
   const axis = timeAxis(list.flatMap((row) => row.bars));
   const barOf = (b) => {
     const i = make("i", b.kind || "cut");
     i.style.left = "min(" + axis.place(b.from) + "%, 100% - 4px)";
     if (b.to > b.from) i.style.width = axis.place(b.to) - axis.place(b.from) + "%";
-    i.title = exact(b.from) + ", " + (b.to > b.from ? span(b.to - b.from) + ", " : "") +
+    i.title = clock(b.from) + ", " + (b.to > b.from ? stepTime((b.to - b.from) * 1000) + ", " : "") +
       visible(b.words || "shortened");
     return i;
   };
@@ -133,9 +182,10 @@ function drawTrace(m) {
     label.title = visible(row.label);
     if (row.tries > 1) label.append(make("small", "bad", " " + row.tries + " tries"));
     const track = make("div", "track", ...[...axis.cuts, ...row.bars].map(barOf));
-    return keyed(row.label, make("li", "", label, track, make("span", "quiet", to > from ? span(to - from) : "")));
+    const took = to > from ? stepTime((to - from) * 1000) : row.remark || "";
+    return keyed(row.label, make("li", "", label, track, make("span", "quiet", took)));
   }));
   const omitted = m.timeline.find((e) => e.type === "omitted");
-  text("trace-note", "Pale bars are waits. " + (axis.cuts.length ? "Hatched pauses are drawn shorter. " : "") +
+  text("trace-note", (m.run ? "Pale bars are waits. " : "") + (axis.cuts.length ? "Hatched pauses are drawn shorter. " : "") +
     (omitted ? count(omitted.size, "event") + " in the middle are left out." : ""));
 }

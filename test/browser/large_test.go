@@ -1,0 +1,212 @@
+//go:build linux
+
+package browser
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/flow"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/lab"
+)
+
+// importOrders fills the cache with done messages: first the orders o-1 to o-500, and then others.
+func importOrders(t *testing.T, socket string, total int) {
+	t.Helper()
+	var lines bytes.Buffer
+	encoder := json.NewEncoder(&lines)
+	began := time.Now().Add(-time.Hour).UnixMilli()
+
+	for n := 1; n <= total; n++ {
+		m := codec.Envelope{ID: fmt.Sprint("o-", n), Workflow: "orders", State: codec.Done, Updated: began + int64(n)}
+		if n > 500 {
+			m.ID = fmt.Sprint("x", n)
+		}
+
+		value, err := m.MarshalBinary()
+		line := admin.CacheLine{Cache: "FAILOVER_CACHE", Key: m.ID, Encoding: "base64"}
+		line.Value = new(base64.StdEncoding.EncodeToString(value))
+		if err := errors.Join(err, encoder.Encode(line)); err != nil {
+			t.Fatal(err)
+		}
+
+		if n%10_000 == 0 || n == total {
+			if _, err := adminclient.New(socket).CacheImport(t.Context(), "", lines.Bytes(), soon); err != nil {
+				t.Fatal(err)
+			}
+			lines.Reset()
+		}
+	}
+}
+
+// TestClusterWith100000Messages uses the dashboard of a full cache, while the master changes and the others stop.
+func TestClusterWith100000Messages(t *testing.T) {
+	if !*browser {
+		t.Skip("needs -browser, and chromium")
+	}
+
+	c := lab.New(t, withAPI(t, "failover.delay=200", "failover.retries=25", "failover.quorum=2", clusterKey)...)
+	all := []*lab.Instance{c.Start("a"), c.Start("b"), c.Start("c")}
+	chrome := startChromium(t)
+	master := c.Settled(soon, all...)
+	importOrders(t, c.Socket(master.Name), 100_000)
+	successor, viewer := c.Others(master)[0], c.Others(master)[1]
+	viewer.WaitStatus("a full copy", soon, func(s admin.Status) bool { return s.Cache.Entries >= 100_000 })
+
+	p := chrome.open(url(t, viewer))
+	p.size(390, "light")
+	p.see("token-note", "Without the token")
+	p.checkToken()
+	p.checkViews()
+	p.checkPages()
+	p.checkWaitingRun(t, c.Socket(master.Name))
+	p.checkRowsStayCurrent(t, c, master, successor)
+
+	// Instances that stop gracefully are no longer peers.
+	p.write("token", "")
+	p.show("cluster")
+	for _, i := range []*lab.Instance{master, successor} {
+		i.Signal(syscall.SIGTERM)
+		i.Exit(soon)
+	}
+	p.see("instances", master.Name+"stopped")
+	p.see("instances", successor.Name+"stopped")
+	p.reload()
+	p.see("instances", master.Name+"stopped")
+	p.see("instances", successor.Name+"stopped")
+	p.awaitTrue("at('problems-locked').checkVisibility()")
+	p.see("problems-locked", "The token reveals the details and the remedies.")
+	p.picture("stopped")
+}
+
+// checkViews visits each view on a phone. A reload and the browser's way back have to keep the view.
+func (p *page) checkViews() {
+	const shownViews = "[...document.querySelectorAll('[id$=-view]')].filter((e) => !e.hidden).map((e) => e.id).join()"
+	for _, tt := range []struct{ view, id, text string }{
+		{"cluster", "caches", "100,000 entries"},
+		{"profile", "profile-note", "No workflow has run"},
+		{"messages", "found-note", "1 to 20 of 100,000"},
+	} {
+		p.show(tt.view)
+		p.see(tt.id, tt.text)
+		p.expect("location.hash", "#/"+tt.view)
+		p.expect(shownViews, tt.view+"-view")
+		p.picture("large " + tt.view)
+
+		p.fits()
+		if height := p.number("document.documentElement.scrollHeight"); height > 2500 {
+			p.c.t.Errorf("on a phone the view %s is %v pixels long, want at most 2500", tt.view, height)
+		}
+	}
+
+	p.reload()
+	p.see("found-note", "1 to 20 of 100,000")
+	p.eval("history.back()")
+	p.awaitTrue(shownViews + " === 'profile-view'")
+}
+
+// checkPages searches for an id that is a part of 110 newer ones, and reads all pages.
+func (p *page) checkPages() {
+	const ids = "[...at('found').rows].map((row) => row.cells[0].textContent)"
+	p.show("messages")
+	p.write("search", "o-1")
+	p.see("found-note", "1 to 20 of 111")
+	p.expect(ids+".slice(0, 2).join()", "o-1,o-199")
+	p.expect("location.hash", "#/messages?search=o-1")
+	p.picture("first page")
+
+	p.eval("window.seen = " + ids + ", at('next-page').focus()")
+	for first := 21; first <= 111; first += 20 {
+		p.enter()
+		p.see("found-note", fmt.Sprintf("%d to %d of 111", first, min(first+19, 111)))
+		p.eval("seen.push(..." + ids + ")")
+	}
+	p.expect("new Set(seen).size + ' ' + seen.at(-1)", "111 o-10")
+	p.expect("at('next-page').hidden + ' ' + document.activeElement.id", "true pages")
+
+	// The way back from a message leads to the same page.
+	p.eval(linkTo("o-10") + ".click()")
+	p.see("message-state", "done")
+	p.click("back")
+	p.see("found-note", "101 to 111 of 111")
+	p.click("first-page")
+	p.see("found-note", "1 to 20 of 111")
+}
+
+// checkWaitingRun opens a run that waits for a signal with a deadline.
+func (p *page) checkWaitingRun(t *testing.T, socket string) {
+	t.Setenv("INTERLOK_HA_SOCKET", socket)
+	approvals := flow.Define("approvals", func(ctx context.Context, _ int) (bool, error) {
+		return flow.Signal[bool]("approved").Receive(ctx, 48*time.Hour)
+	})
+
+	ctx, stop := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() { ended <- flow.Run(ctx, approvals) }()
+	defer func() {
+		stop()
+		if err := <-ended; err != nil {
+			t.Errorf("the program has ended with the error %v, want none", err)
+		}
+	}()
+	run := flowapi.Run{Workflow: "approvals", ID: "r-1", Input: []byte("1")}
+	if err := adminclient.NewFlowClient(socket).Start(ctx, run); err != nil {
+		t.Fatal(err)
+	}
+
+	p.write("search", "r-1")
+	p.see("found", "waiting")
+	p.eval(linkTo("r-1") + ".click()")
+	p.see("message-facts", "(wait for approved)")
+	const deadline = `Date.parse(at("message-facts").textContent.match(/Deadline(.{19})/)[1])`
+	p.expect("Math.round(("+deadline+" - Date.now()) / 3600000)", "48")
+	p.see("steps", "wait for approvedwaiting")
+	p.picture("waiting run")
+
+	const text = "at('message-view').innerText"
+	p.expect(text+".includes('sleep')", "false")
+	p.expect(text+`.replace(/\d{4}-\d\d-\d\d \d\d:\d\d:\d\d/g, "").match(/.*\d:\d\d.*/g)?.join() || ""`, "")
+}
+
+// checkRowsStayCurrent watches a row of a search while its message ends, and the master changes.
+func (p *page) checkRowsStayCurrent(t *testing.T, c *lab.Cluster, master, successor *lab.Instance) {
+	t.Setenv("INTERLOK_HA_SOCKET", c.Socket(master.Name))
+	program, err := profiler.Connect(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	deliver := func(id string, outcome error) {
+		_ = program.Workflow("orders").Deliver(t.Context(), id, func(ctx context.Context) error { // The page shows it.
+			_, err := profiler.Effect(ctx, "ship", "", func(context.Context, string) (int, error) { return 1, outcome })
+			return err
+		})
+	}
+	deliver("late-1", errors.New("no carrier"))
+	p.show("messages")
+	p.write("search", "late-")
+	p.see("found", "late-1in-flight")
+
+	// The search is repeated, and finds a new message.
+	deliver("late-2", nil)
+	p.see("found", "late-2done")
+
+	// In a far larger cache, the search would not be due again for a long time.
+	p.eval("search().then(() => nextSearch = Infinity)")
+	deliver("late-1", nil)
+	c.Do("switchover", "--no-wait", "--to", successor.Name, "--instance", master.Name)
+	p.see("found", "late-1done")
+	p.see("found-note", "the master is "+successor.Name)
+}
