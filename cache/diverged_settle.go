@@ -135,7 +135,11 @@ func (c *divergedAdopter) historyOf(t *table, o *divergedEntry) keySinceFork {
 // also searches the log in memory.
 func (c *divergedAdopter) lastChangeOfMissingKey(t *table, key string, fork uint64) (n, unknownUpTo uint64) {
 	hash := completionKey(t.cacheIndex, key)
-	n, unknownUpTo = c.local.removals.lastChange(hash)
+	for _, key := range [...]uint64{hash, divergedRemovalKey(hash)} {
+		known, unknown := c.local.removals.lastChange(key)
+		n = max(n, known)
+		unknownUpTo = max(unknownUpTo, unknown)
+	}
 	if unknownUpTo <= max(n, fork) {
 		return n, unknownUpTo
 	}

@@ -154,7 +154,7 @@ func (r *replica) addDiverged(t *table, rec *oplog.Record, n uint64) error {
 		r.losses.note(o)
 	}
 	if o.isRemoval && n != unloggedDivergedRecord {
-		r.noteRemoval(t, o.key, oplog.OpRemove, n)
+		r.removals.note(divergedRemovalKey(completionKey(t.cacheIndex, o.key)), n)
 	}
 
 	old := r.diverged[o.divergedID]

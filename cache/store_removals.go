@@ -41,6 +41,10 @@ func (r *recentRemovals) lastChange(key uint64) (n, unknownUpTo uint64) {
 	return slot.lastChange, unknownUpTo
 }
 
+// divergedRemovalKey returns the key under which a former master's removal of a key is remembered. Such a removal is a
+// change of the key, but does not show that this log has ended any work.
+func divergedRemovalKey(key uint64) uint64 { return mixBits(key) }
+
 // noteRemoval is called for record n, before that takes the key out of t. An eviction or an expiry is no change by a
 // client, so the entry's last write counts in its place.
 func (r *replica) noteRemoval(t *table, key string, op oplog.Op, n uint64) {
