@@ -9,8 +9,8 @@ import (
 
 // A difference is something that today's code lists differently from the release that has stored it.
 type difference struct {
-	// outdated is the beginning of the facts that only the release lists.
-	outdated string
+	// outdated has the beginnings of the facts that only the release lists.
+	outdated []string
 	// added has the facts that only today's code lists.
 	added listing
 }
@@ -22,7 +22,7 @@ var differences = map[string]difference{
 
 	// That release cannot find the parent of a child whose id is shortened.
 	"0.3.0/after-0.4.0": {
-		outdated: "parent ",
+		outdated: []string{"parent "},
 		added: listing{"parent sales/" + strings.Repeat("long-", 20) + "~26450ca7f550804d049c6bc4199ddd20/(sales)#1 " +
 			"flow/bundles/" + strings.Repeat("long-", 138)},
 	},
@@ -31,22 +31,22 @@ var differences = map[string]difference{
 	"0.5.0/after-0.6.0": {added: listing{"finding retention-short payments"}},
 
 	// That release marks a declined message as half done.
-	"0.7.0/voters": {outdated: "loose-end declines/"},
+	"0.7.0/voters": {outdated: []string{"loose-end declines/"}},
 
 	// That release stores a loose end, but does not list it.
 	"0.6.0/voters": {added: listing{"loose-end doubts/done-doubt"}},
 
 	// That release takes the checkpoint of the parts for an effect.
 	"0.8.0/after-0.9.0": {
-		outdated: "effect corrections/retried-list (each)",
+		outdated: []string{"effect corrections/retried-list (each)", "published retried-list (each)"},
 		added:    listing{`parts corrections/retried-list {"done":3,"open":0,"rejected":1,"repeated":0}`},
 	},
 }
 
 // applyTo returns what today's code has to list in place of a recorded listing.
 func (d difference) applyTo(recorded listing) listing {
-	if d.outdated != "" {
-		recorded = slices.DeleteFunc(recorded, func(fact string) bool { return strings.HasPrefix(fact, d.outdated) })
+	for _, beginning := range d.outdated {
+		recorded = slices.DeleteFunc(recorded, func(fact string) bool { return strings.HasPrefix(fact, beginning) })
 	}
 	return append(recorded, d.added...)
 }
