@@ -88,8 +88,9 @@ func (b body) describe(title string) string {
 const introduction = "# HTTP API\n\n" +
 	"Each instance serves the API on its Unix socket, and over TCP if `failover.admin.listen` is set. " +
 	"[monitor.md](../monitor.md#the-http-api) has examples.\n\n" +
-	"This page lists the [routes](#routes) and the [errors](#errors), and the fields of a [step](#step) and of an " +
-	"[error](#problem). The fields of all other types are in " +
+	"This page lists the [routes](#routes) and the [errors](#errors), and the fields of " +
+	"[deliveries](#deliverybegin), of a [step](#step) and of an [error](#problem). " +
+	"The fields of all other types are in " +
 	"[openapi.json](../../internal/admin/adminserver/openapi.json), which each " +
 	"instance serves at `/v1/openapi.json`. The Go packages [admin](../../internal/admin) and " +
 	"[flowapi](../../internal/flowapi) explain those fields: try `go doc ./internal/admin Status`. " +
@@ -101,7 +102,7 @@ const introduction = "# HTTP API\n\n" +
 	"[only codes, counts and names](../../SECURITY.md#what-a-stranger-reads) |\n" +
 	"| token | a caller with the API token, which is in `failover.admin.token.file` |\n"
 
-// TestReference describes the HTTP API by internal/admin/adminserver/openapi.json, and the fields of two types by their
+// TestReference describes the HTTP API by internal/admin/adminserver/openapi.json, and the fields of some types by their
 // comments in Go.
 func TestReference(t *testing.T) {
 	var api document
@@ -124,7 +125,10 @@ func TestReference(t *testing.T) {
 	page += Row("409", Code(flowapi.KindDiffers), "the run exists with another input")
 	page += "\n## Types\n\nFields in bold are required in a request, and always present in an answer.\n"
 	comments := fieldComments(t, "internal/admin")
-	for _, name := range []string{"Step", "Problem"} {
+	for _, name := range []string{
+		"DeliveryBegin", "EffectBegin", "EffectEnd", "DeliveryEnd", "DeliveryAnswer", "DeliveryRenewal", "RenewalAnswer",
+		"Step", "Problem",
+	} {
 		s := api.Components.Schemas[name]
 		page += "\n### " + name + "\n" + Header("field", "type", "meaning")
 		for _, field := range slices.Sorted(maps.Keys(s.Properties)) {

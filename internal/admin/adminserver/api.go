@@ -173,7 +173,7 @@ func (a *api) routes() []route {
 	} { // some load balancers send probes as OPTIONS requests
 		all = append(all, route{"GET", path, a.probe(check)}, route{"OPTIONS", path, a.probe(check)})
 	}
-	return slices.Concat(all, a.flowRoutes(), a.messageRoutes())
+	return slices.Concat(all, a.deliveryRoutes(), a.flowRoutes(), a.messageRoutes())
 }
 
 func (a *api) status(_ http.ResponseWriter, r *http.Request) (any, error) {

@@ -102,6 +102,7 @@ func (p *CommandPort) restrict(next http.Handler) http.Handler {
 
 // changesOnlyData reports whether a request to this path can change only entries and messages.
 func changesOnlyData(path string) bool {
-	messages := path == "/v1/steps" || strings.HasPrefix(path, admin.FlowPrefix)
+	hooks := path == "/v1/steps" || strings.HasPrefix(path, admin.DeliveriesPrefix)
+	messages := hooks || strings.HasPrefix(path, admin.FlowPrefix)
 	return messages || path == "/v1/cache" || strings.HasPrefix(path, "/v1/cache/")
 }

@@ -212,7 +212,9 @@ const (
 	problems = "application/problem+json"
 )
 
-var operations = []operation{
+var operations = slices.Concat(otherOperations, deliveryOperations)
+
+var otherOperations = []operation{
 	{path: "/v1/status", methods: reads,
 		summary: "Return the status of the cluster as this instance sees it",
 		answers: map[int]any{200: admin.Status{}}, tries: []try{{"/v1/status", "", 200}}},
@@ -524,6 +526,9 @@ var enums = map[string][]string{
 		admin.TodoRetry},
 	"Step.kind": {admin.StepWorkflow, admin.StepChannel, admin.StepConsumer, admin.StepService,
 		admin.StepProducer}, "Step.phase": {admin.StepStarted, admin.StepCompleted, admin.StepFailed},
+	"DeliveryAnswer.state": {"run", "busy", "completed", "failed", "permanent"},
+	"DeliveryEnd.outcome":  {"completed", "failed", "permanent"},
+	"EffectEnd.outcome":    {"completed", "failed", "permanent", "interrupted", "unstored"},
 }
 
 // schemas collects the types that are met.

@@ -1,0 +1,206 @@
+package steps
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+)
+
+// Deliveries translates the requests under /v1/deliveries into calls of the ledger. It does for a program in any
+// language what package profiler does inside a Go program, so that a client needs no rules of its own.
+//
+// A request does not say whether its process still lives. So each attempt has a session of its own, which is closed
+// after admin.MaxSilence without a request. The ledger then treats the attempt like that of a Go program that has died.
+type Deliveries struct {
+	tracker *Tracker
+
+	mu sync.Mutex // mu guards attempts.
+	// attempts has the attempts by their names. One that has ended stays until it expires, so that its end can be sent
+	// again.
+	attempts map[string]*attempt
+}
+
+// errNoAttempt refuses a request whose attempt is not in progress.
+var errNoAttempt = refused(fmt.Sprintf("the attempt is not in progress: it has ended, it has had no request for %v, "+
+	"or mastership has ended; deliver the message again", admin.MaxSilence))
+
+func refused(detail string) error { return &admin.Error{Kind: admin.KindRefused, Detail: detail} }
+
+// Deliveries returns the part of the tracker that serves /v1/deliveries.
+func (t *Tracker) Deliveries() admin.Deliveries { return &t.deliveries }
+
+// Begin reserves a message for an attempt, or says why its handler must not run.
+func (d *Deliveries) Begin(pid int, request admin.DeliveryBegin) (admin.DeliveryAnswer, error) {
+	if err := d.checkBegin(request); err != nil {
+		return admin.DeliveryAnswer{}, err
+	}
+
+	a := d.findOrAdd(pid, request)
+	if a.workflow != request.Workflow || a.id != request.ID {
+		const remedy = "choose a new name for each attempt, such as a random UUID"
+		return admin.DeliveryAnswer{}, admin.Usage("another message has an attempt with this name", remedy)
+	}
+
+	answer, err := a.begin()
+	if answer.State != admin.DeliveryRun {
+		d.remove(a)
+		return answer, err
+	}
+
+	// The request may be a late repetition, whose attempt is over.
+	if !a.isInProgress() {
+		return admin.DeliveryAnswer{}, errNoAttempt
+	}
+	return answer, nil
+}
+
+// checkBegin returns an error unless the ledger can store the names in the request.
+func (d *Deliveries) checkBegin(request admin.DeliveryBegin) error {
+	if err := checkLength("the name of the attempt", request.Attempt, admin.MaxAttemptName); err != nil {
+		return err
+	}
+	if err := checkLength("the name of the workflow", request.Workflow, ledger.MaxName); err != nil {
+		return err
+	}
+
+	// Such a message has no record in which an operator could find it.
+	err := checkLength("the id", request.ID, ledger.MaxID)
+	if err != nil {
+		d.notify(&call.InvalidID{Workflow: request.Workflow, Error: err.Error()})
+	}
+	return err
+}
+
+// checkLength returns an error if the text is empty or too long.
+func checkLength(what, text string, limit int) error {
+	if text == "" || len(text) > limit {
+		return admin.Usage(fmt.Sprintf("%s has %d bytes, and must have 1 to %d", what, len(text), limit), "")
+	}
+	return nil
+}
+
+// notify passes a notice to the status.
+func (d *Deliveries) notify(n call.Notice) {
+	_ = d.tracker.cfg.Notices.Open().Note(n) // Only the notice of a source can fail.
+}
+
+// BeginEffect commits the start of an effect, or returns its stored outcome.
+func (d *Deliveries) BeginEffect(request admin.EffectBegin) (admin.DeliveryAnswer, error) {
+	a := d.find(request.Attempt)
+	if a == nil {
+		return admin.DeliveryAnswer{}, errNoAttempt
+	}
+
+	if a.isDone() {
+		d.notify(&call.Mistake{
+			Kind:     call.LateEffect,
+			Workflow: a.workflow,
+			Message:  a.id,
+			Effect:   cutName(request.Name),
+		})
+		return admin.DeliveryAnswer{}, refused("the handler has returned, and its message is done; " +
+			"wait for each effect before the handler returns")
+	}
+	return a.beginEffect(request)
+}
+
+// EndEffect records the outcome of an effect.
+func (d *Deliveries) EndEffect(request admin.EffectEnd) (admin.DeliveryAnswer, error) {
+	a := d.find(request.Attempt)
+	if a == nil {
+		return admin.DeliveryAnswer{}, errNoAttempt
+	}
+	return a.endEffect(request)
+}
+
+// End commits the outcome of an attempt.
+func (d *Deliveries) End(request admin.DeliveryEnd) (admin.DeliveryAnswer, error) {
+	a := d.find(request.Attempt)
+	if a == nil {
+		return admin.DeliveryAnswer{}, errNoAttempt
+	}
+	return a.end(request)
+}
+
+// Renew returns for how long the effects of the attempts may go on.
+func (d *Deliveries) Renew(request admin.DeliveryRenewal) (admin.RenewalAnswer, error) {
+	answer := admin.RenewalAnswer{Refused: map[string]string{}}
+	for _, name := range request.Attempts {
+		left, err := time.Duration(0), errNoAttempt
+		if a := d.find(name); a != nil {
+			left, err = a.renew()
+		}
+
+		switch {
+		case err != nil:
+			answer.Refused[name] = err.Error()
+		case answer.ForMs == 0 || permittedMs(left) < answer.ForMs:
+			answer.ForMs = permittedMs(left)
+		}
+	}
+	return answer, nil
+}
+
+// permittedMs returns for how long an effect may run, given the rest of the master's lease. The permission ends before
+// the attempt can expire, so that the effect never runs beside its repetition.
+func permittedMs(lease time.Duration) int64 { return min(lease, admin.MaxSilence).Milliseconds() }
+
+// find returns the attempt with this name, or nil. It postpones the expiry of the attempt.
+func (d *Deliveries) find(name string) *attempt {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.touch(name)
+}
+
+// touch is like find, but the caller holds d.mu.
+func (d *Deliveries) touch(name string) *attempt {
+	a := d.attempts[name]
+	if a == nil || !a.expiry.Stop() { // An attempt whose timer has fired is about to be removed.
+		return nil
+	}
+
+	a.expiry.Reset(admin.MaxSilence)
+	return a
+}
+
+// findOrAdd is like find, but adds the attempt if there is none.
+func (d *Deliveries) findOrAdd(pid int, request admin.DeliveryBegin) *attempt {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if a := d.touch(request.Attempt); a != nil {
+		return a
+	}
+
+	a := newAttempt(request, d.tracker.openSession(pid))
+	a.expiry = time.AfterFunc(admin.MaxSilence, func() { d.remove(a) })
+	d.attempts[a.name] = a
+	return a
+}
+
+// remove forgets an attempt. If it is in progress, its message stays in flight, and can begin again.
+func (d *Deliveries) remove(a *attempt) {
+	d.mu.Lock()
+	a.expiry.Stop()
+	if d.attempts[a.name] == a {
+		delete(d.attempts, a.name)
+	}
+	d.mu.Unlock()
+
+	a.abandon()
+}
+
+// release forgets all attempts, because the service or the term has ended.
+func (d *Deliveries) release() {
+	d.mu.Lock()
+	all := d.attempts
+	d.attempts = map[string]*attempt{}
+	d.mu.Unlock()
+
+	for _, a := range all {
+		d.remove(a)
+	}
+}

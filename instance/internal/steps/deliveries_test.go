@@ -1,0 +1,265 @@
+package steps
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
+	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+)
+
+// worker sends the requests of one attempt for the message o-17. Its methods return an answer as text.
+type worker struct {
+	*rig
+	name string
+}
+
+// withWorkers runs a test with two attempts, of which the first has begun.
+func withWorkers(t *testing.T, test func(first, second worker)) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		first, second := worker{r, "first"}, worker{r, "second"}
+		first.wants(first.begin(), "run")
+		test(first, second)
+	})
+}
+
+func textOf(answer admin.DeliveryAnswer, err error) string {
+	if err != nil {
+		return fmt.Sprintf("%s: %v", admin.KindOf(err), err)
+	}
+	return strings.TrimSpace(fmt.Sprintf("%s %s%s%s", answer.State, answer.Key, []byte(answer.Value), answer.Error))
+}
+
+// wants checks an answer. A "…" at the end of want stands for any text.
+func (w worker) wants(got, want string) {
+	w.t.Helper()
+	prefix, isPrefix := strings.CutSuffix(want, "…")
+	if matches := got == want || (isPrefix && strings.HasPrefix(got, prefix)); !matches {
+		w.t.Fatalf("the attempt %s got %q, want %q", w.name, got, want)
+	}
+}
+
+func (w worker) begin() string {
+	return textOf(w.deliveries.Begin(0, admin.DeliveryBegin{Attempt: w.name, Workflow: "orders", ID: "o-17"}))
+}
+
+func (w worker) effect(number uint64, name string) string { return w.inside(0, number, name) }
+
+func (w worker) inside(outer, number uint64, name string) string {
+	return textOf(w.deliveries.BeginEffect(admin.EffectBegin{Attempt: w.name, Call: number, Name: name, Inside: outer}))
+}
+
+// endEffect and end report text as the value or the error, whichever the outcome has.
+func (w worker) endEffect(number uint64, outcome admin.Outcome, text string) string {
+	request := admin.EffectEnd{Attempt: w.name, Call: number, Outcome: outcome, Value: json.RawMessage(text), Error: text}
+	return textOf(w.deliveries.EndEffect(request))
+}
+
+func (w worker) end(outcome admin.Outcome, text string) string {
+	request := admin.DeliveryEnd{Attempt: w.name, Outcome: outcome, Value: json.RawMessage(text), Error: text}
+	return textOf(w.deliveries.End(request))
+}
+
+func (w worker) renew() string {
+	answer, _ := w.deliveries.Renew(admin.DeliveryRenewal{Attempts: []string{w.name}})
+	return cmp.Or(answer.Refused[w.name], fmt.Sprint(answer.ForMs, " ms"))
+}
+
+// permits returns the answer that lets an effect of o-17 run.
+func permits(effect string) string { return "run " + record.Key("orders", "o-17", "", effect, "") }
+
+const notInProgress = "refused: the attempt is not in progress…"
+
+func TestEachRequestCanBeSentAgain(t *testing.T) {
+	withWorkers(t, func(first, second worker) {
+		first.wants(first.begin(), "run")
+		second.wants(second.begin(), "busy")
+
+		// The repetition arrives while the first request waits for its commit.
+		first.slowness = time.Second
+		var both sync.WaitGroup
+		var answers [2]string
+		for i := range answers {
+			both.Go(func() { answers[i] = first.effect(1, "charge") })
+		}
+		both.Wait()
+		first.wants(answers[0], permits("charge"))
+		first.wants(answers[1], permits("charge"))
+
+		for range 2 {
+			first.wants(first.endEffect(1, "completed", `"r-1"`), "completed")
+		}
+		first.wants(first.effect(1, "charge"), "refused: the call with this number has ended")
+		for range 2 {
+			first.wants(first.end("completed", `"r-1"`), "completed")
+		}
+
+		first.wants(first.begin(), notInProgress)
+		second.wants(second.begin(), `completed "r-1"`)
+		if got := first.cluster.Records()[0]; got.Attempts != 1 || got.Effects[0].Tries != 1 {
+			t.Errorf("the record is %+v, want one attempt with one try of its effect", got)
+		}
+	})
+}
+
+func TestLaterAttemptGetsTheStoredOutcomes(t *testing.T) {
+	withWorkers(t, func(first, second worker) {
+		for i, name := range []string{"charge", "bonus", "ship"} {
+			first.wants(first.effect(uint64(i+1), name), permits(name))
+		}
+		first.wants(first.end("completed", ""), "refused: an effect is in progress…")
+		first.wants(first.endEffect(1, "completed", "{\"n\":\n 1}"), "completed")
+		first.wants(first.endEffect(2, "permanent", "no bonus"), "permanent no bonus")
+		first.wants(first.endEffect(3, "failed", "down"), "failed down")
+		first.wants(first.effect(4, "bonus"), "permanent no bonus")
+		first.wants(first.end("failed", "down"), "failed down")
+
+		second.wants(second.begin(), "run")
+		for range 2 {
+			second.wants(second.effect(1, "charge"), `completed {"n":1}`)
+		}
+		second.wants(second.effect(2, "bonus"), "permanent no bonus")
+		second.wants(second.effect(3, "ship"), permits("ship"))
+		second.wants(second.effect(4, "charge"), `refused: the handler has called the effect "charge"…`)
+	})
+}
+
+func TestSilentAttemptExpires(t *testing.T) {
+	withWorkers(t, func(first, second worker) {
+		first.wants(first.effect(1, "charge"), permits("charge"))
+		for range 3 {
+			time.Sleep(admin.MaxSilence - time.Millisecond)
+			second.wants(second.begin(), "busy")
+			first.wants(first.renew(), "10000 ms")
+		}
+
+		time.Sleep(admin.MaxSilence)
+		synctest.Wait()
+		second.wants(second.begin(), "run")
+		second.wants(second.effect(1, "charge"), permits("charge"))
+
+		first.wants("refused: "+first.renew(), notInProgress)
+		first.wants(first.endEffect(1, "completed", "1"), notInProgress)
+		first.wants(first.effect(2, "ship"), notInProgress)
+		first.wants(first.end("completed", ""), notInProgress)
+	})
+}
+
+func TestEndOfTheServiceReleasesItsAttempts(t *testing.T) {
+	withWorkers(t, func(first, second worker) {
+		first.Release()
+		first.wants(first.end("completed", ""), notInProgress)
+		second.wants(second.begin(), "run")
+	})
+}
+
+func TestPlannedStopWaitsForEffectsAndRefusesFurtherOnes(t *testing.T) {
+	withWorkers(t, func(first, second worker) {
+		first.wants(first.effect(1, "charge"), permits("charge"))
+		first.cfg.Ledger.Drain(time.Minute)
+		stopped := make(chan struct{})
+		go func() {
+			defer close(stopped)
+			first.cfg.Ledger.AwaitEffects(time.Minute)
+		}()
+
+		first.wants(first.effect(2, "ship"), "unavailable: the service is being handed over")
+		first.wants(first.inside(1, 3, "reserve"), permits("reserve"))
+		first.wants(first.endEffect(3, "completed", "1"), "completed")
+		select {
+		case <-stopped:
+			t.Error("the stop has not waited for the charge")
+		case <-time.After(5 * time.Second):
+		}
+
+		first.wants(first.endEffect(1, "completed", "1"), "completed")
+		first.wants(first.end("completed", ""), "refused: the message is not done: the service is being handed over…")
+		<-stopped
+		if got := first.cluster.Records()[0]; got.Stage() != record.StageActive || !got.Interrupted {
+			t.Errorf("the record is %+v, want an active one that was interrupted", got)
+		}
+	})
+}
+
+func TestHandlerCannotEndItsMessageAfterARefusal(t *testing.T) {
+	causes := map[string]func(w worker){
+		"a failed commit": func(w worker) {
+			w.commitErr = context.DeadlineExceeded
+			w.wants(w.effect(1, "charge"), "timeout…")
+			w.commitErr = nil
+		},
+		"an effect without a name": func(w worker) { w.wants(w.effect(1, ""), "usage…") },
+		"an interruption": func(w worker) {
+			w.wants(w.effect(1, "charge"), permits("charge"))
+			w.wants(w.endEffect(1, "interrupted", "aborted"), `refused: the effect "charge" was interrupted: aborted`)
+		},
+		"a refusal inside an effect": func(w worker) {
+			w.wants(w.effect(1, "charge"), permits("charge"))
+			w.wants(w.inside(1, 2, "charge"), "refused: the handler has called the effect…")
+			w.wants(w.endEffect(1, "completed", "1"), "refused…")
+		},
+	}
+
+	for name, cause := range causes {
+		for _, outcome := range []admin.Outcome{"completed", "permanent"} {
+			t.Run(name+"/"+string(outcome), func(t *testing.T) {
+				withWorkers(t, func(first, second worker) {
+					cause(first)
+					if got := first.effect(9, "fallback"); got == permits("fallback") {
+						t.Error("a further effect may run")
+					}
+					first.wants(first.end(outcome, "1"), "refused: the message is not done…")
+
+					second.wants(second.begin(), "run")
+					second.wants(second.effect(1, "charge"), permits("charge"))
+				})
+			})
+		}
+	}
+}
+
+func TestResultsBeyondTheLimitGiveTheMessageUp(t *testing.T) {
+	half := `"` + strings.Repeat("x", ledger.MaxResults/2) + `"`
+	withWorkers(t, func(first, second worker) {
+		first.wants(first.effect(1, "read"), permits("read"))
+		first.wants(first.endEffect(1, "completed", half), "completed")
+		first.wants(first.end("completed", `"`+strings.Repeat("x", admin.MaxDeliveryValue)+`"`), "refused: the value…")
+
+		second.wants(second.begin(), "run")
+		second.wants(second.effect(1, "more"), permits("more"))
+		second.wants(second.endEffect(1, "completed", half), `refused: the effect "more" has run, but…`)
+		second.wants(second.end("completed", ""), "permanent given up, because a result cannot be stored…")
+	})
+}
+
+func TestMessageWithAnUndoIsLeftToGo(t *testing.T) {
+	withWorkers(t, func(first, second worker) {
+		first.wants(first.end("failed", "down"), "failed down")
+
+		program := first.cfg.Ledger.NewSession()
+		for _, c := range []call.Call{
+			&call.Begin{Workflow: "orders", Message: "o-17"},
+			&call.Undo{Name: "refund"},
+			&call.End{Outcome: call.Failed, Owed: "refund"},
+		} {
+			if _, err := program.Call(c); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		second.wants(second.begin(), "refused: a Go program has called Undo or Each…")
+		if got := first.cluster.Records()[0].Owed; got != "refund" {
+			t.Errorf("the message owes %q, want the refund", got)
+		}
+	})
+}

@@ -1,0 +1,151 @@
+package admin
+
+import (
+	"encoding/json"
+	"time"
+)
+
+// These are the routes by which a program in any language delivers messages.
+const (
+	DeliveriesPrefix    = "/v1/deliveries/"
+	DeliveriesBegin     = DeliveriesPrefix + "begin"
+	DeliveriesEffect    = DeliveriesPrefix + "effect"
+	DeliveriesEffectEnd = DeliveriesPrefix + "effect-end"
+	DeliveriesEnd       = DeliveriesPrefix + "end"
+	DeliveriesRenew     = DeliveriesPrefix + "renew"
+)
+
+// The limits of those routes, apart from the ledger's.
+const (
+	// MaxSilence is the time after which an attempt expires unless a request names it.
+	MaxSilence = 10 * time.Second
+	// MaxAttemptName is the greatest length of an attempt's name, in bytes.
+	MaxAttemptName = 100
+	// MaxDeliveryValue is the greatest size of the value with which a message ends, in bytes of JSON.
+	MaxDeliveryValue = 64 << 10
+)
+
+// Deliveries answers the requests under /v1/deliveries. A request that is sent again gets the answer of the first.
+//
+// The methods take no context, because a call has to reach its outcome even if its program hangs up. The wait for a
+// commit has its own timeout.
+type Deliveries interface {
+	// Begin begins an attempt. pid is the process of the program, and is not positive if that is unknown.
+	Begin(pid int, request DeliveryBegin) (DeliveryAnswer, error)
+	BeginEffect(EffectBegin) (DeliveryAnswer, error)
+	EndEffect(EffectEnd) (DeliveryAnswer, error)
+	End(DeliveryEnd) (DeliveryAnswer, error)
+	Renew(DeliveryRenewal) (RenewalAnswer, error)
+}
+
+// Outcome says how a handler or an effect has ended.
+type Outcome string
+
+// These are the outcomes.
+const (
+	OutcomeCompleted Outcome = "completed"
+	OutcomeFailed    Outcome = "failed"
+	OutcomePermanent Outcome = "permanent"
+
+	// Only an effect can have these.
+	OutcomeInterrupted Outcome = "interrupted"
+	OutcomeUnstored    Outcome = "unstored"
+)
+
+// DeliveryState is the verdict in a [DeliveryAnswer].
+type DeliveryState string
+
+// These are the states. The last three have the names of outcomes.
+const (
+	DeliveryRun       DeliveryState = "run"
+	DeliveryBusy      DeliveryState = "busy"
+	DeliveryCompleted DeliveryState = "completed"
+	DeliveryFailed    DeliveryState = "failed"
+	DeliveryPermanent DeliveryState = "permanent"
+)
+
+// DeliveryBegin requests an attempt to process a message.
+type DeliveryBegin struct {
+	// Attempt is a name of up to 100 bytes that the program chooses, and never uses for another attempt. A random UUID
+	// suits. The further requests repeat it.
+	Attempt string `json:"attempt"`
+	// Workflow is the name of the workflow, and has up to 200 bytes.
+	Workflow string `json:"workflow"`
+	// ID is the id of the message, and has up to 700 bytes.
+	ID string `json:"id"`
+}
+
+// EffectBegin requests the permission to run an effect.
+type EffectBegin struct {
+	// Attempt is the name of the attempt.
+	Attempt string `json:"attempt"`
+	// Call is a number from 1 that the program chooses anew each time that the handler calls an effect. A request that
+	// is sent again keeps its number.
+	Call uint64 `json:"call"`
+	// Name is the name of the effect, and has up to 200 bytes.
+	Name string `json:"name"`
+	// ID distinguishes the effects that have one name, and has up to 200 bytes.
+	ID string `json:"id,omitempty"`
+	// Inside is the number of the call whose function calls this effect. A planned stop still permits such an effect, so
+	// that the one around it can complete.
+	Inside uint64 `json:"inside,omitempty"`
+}
+
+// EffectEnd reports how the function of an effect has ended.
+type EffectEnd struct {
+	// Attempt is the name of the attempt.
+	Attempt string `json:"attempt"`
+	// Call is the number with which the effect has begun.
+	Call uint64 `json:"call"`
+	// Outcome is "failed" for an error after which the effect may run again, and "permanent" for one that is stored like
+	// a result. It is "interrupted" for any error after the effect's permission has ended. "unstored" says that the
+	// effect has succeeded, but that JSON cannot represent its result.
+	Outcome Outcome `json:"outcome"`
+	// Value is the result of an effect that has completed, and is null by default. The results of one message can have
+	// 64 KiB together.
+	Value json.RawMessage `json:"value,omitempty"`
+	// Error is the text of the error. Its first 2 KiB are stored.
+	Error string `json:"error,omitempty"`
+}
+
+// DeliveryEnd reports how the handler of a message has ended.
+type DeliveryEnd struct {
+	// Attempt is the name of the attempt.
+	Attempt string `json:"attempt"`
+	// Outcome is "failed" for an error after which the message may begin again, and "permanent" for one that ends it.
+	Outcome Outcome `json:"outcome"`
+	// Value is what a repetition of a completed message gets, and has up to 64 KiB.
+	Value json.RawMessage `json:"value,omitempty"`
+	// Error is the text of the error. Its first 2 KiB are stored.
+	Error string `json:"error,omitempty"`
+}
+
+// DeliveryAnswer is the answer to the begin or the end of a message or an effect.
+type DeliveryAnswer struct {
+	// State is "run" if the handler or the effect may run, and "busy" if another attempt has the message. Otherwise it is
+	// the outcome that is recorded.
+	State DeliveryState `json:"state"`
+	// Key is the idempotency key of an effect that may run.
+	Key string `json:"key,omitempty"`
+	// ForMs is for how many milliseconds that effect may run, counted from when the request was sent.
+	ForMs int64 `json:"forMs,omitempty"`
+	// Value is the stored value of a message or an effect that had completed before this begin. A message has none if it
+	// has ended without one, or if the cluster remembers only its id.
+	Value json.RawMessage `json:"value,omitempty"`
+	// Error is the stored text of an error.
+	Error string `json:"error,omitempty"`
+}
+
+// DeliveryRenewal keeps attempts from expiring, and extends the time for which their effects may run.
+type DeliveryRenewal struct {
+	// Attempts has the names of the attempts.
+	Attempts []string `json:"attempts"`
+}
+
+// RenewalAnswer is the answer to a [DeliveryRenewal].
+type RenewalAnswer struct {
+	// ForMs is for how many milliseconds the effects may run, counted from when the request was sent.
+	ForMs int64 `json:"forMs"`
+	// Refused has the attempts whose effects have to stop at once, each with the reason.
+	Refused map[string]string `json:"refused,omitempty"`
+}
