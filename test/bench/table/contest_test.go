@@ -34,7 +34,7 @@ func newContest(t *testing.T, g group, current, released *source) *contest {
 	}
 
 	c.ours = c.startCluster("interlok-ha", current)
-	if released != nil {
+	if released != nil && (g.via != "node" || exists(released.root+"/clients/node")) { // UPGRADE(0.14.0): It lacks that.
 		c.released = c.startCluster("the release", released)
 	}
 	return c
@@ -87,9 +87,19 @@ func (c *contest) peer(name string) *side {
 	case dbosInPython:
 		db = startPostgres(c.t, 0, network{})
 		words = append(c.current.python(), db.url)
+	case inboxInNode:
+		db = startPostgres(c.t, *standbys, c.network)
+		words = peerInNode(c.t, "inbox", db)
+	case dbosInNode:
+		db = startPostgres(c.t, 0, network{})
+		words = peerInNode(c.t, "dbos", db)
 	}
 
 	s, program := newSide(c.t, name, words)
+	if name == inboxInNode || name == dbosInNode {
+		s.firstTurn = c.group.firstTurn // Its runtime compiles it meanwhile, as it does our program.
+	}
+
 	cmd := machine{}.command(program...)
 	cmd.Stderr = os.Stderr
 	must(c.t, cmd.Start())

@@ -35,6 +35,8 @@ const (
 	inbox        = "PostgreSQL"
 	dbos         = "DBOS"
 	dbosInPython = "DBOS in Python"
+	inboxInNode  = "PostgreSQL in Node"
+	dbosInNode   = "DBOS in Node"
 	// oneDelivery is Deliver with one effect, in the row's own cluster.
 	oneDelivery = "Deliver"
 )
@@ -110,6 +112,12 @@ var groups = []group{
 		{"asyncio/workflow", 64, "steps", []int{3}, dbosInPython},
 		{"asyncio/echo", 1, "bytes", texts[1:], dbosInPython},
 	}},
+	{via: "node", program: (*source).node, firstTurn: 3 * time.Second, rows: []row{
+		{"deliver", 1, "effects", one, inboxInNode},
+		{"deliver", 64, "effects", one, inboxInNode},
+		{"order", 1, "effects", []int{3}, dbosInNode},
+		{"order", 64, "effects", []int{3}, dbosInNode},
+	}},
 	{via: "stored", program: (*source).command, filled: true, rows: []row{
 		{"cli/ls", 1, storedUnit, stored, inbox},
 		{"cli/search", 1, storedUnit, stored, inbox},
@@ -136,6 +144,8 @@ var rateTargets = map[string]float64{
 	"ha/deliver:1x64":        5,
 	"threads/workflow:3x1":   2,
 	"threads/workflow:3x64":  5,
+	"node/order:3x1":         2,
+	"node/order:3x64":        2,
 	"ha/workflow:3x1":        2,
 	"ha/workflow:3x64":       10,
 	"run/file:830x1:Deliver": 0.5,

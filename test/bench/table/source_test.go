@@ -14,6 +14,8 @@ import (
 
 const (
 	dbosForPython = "3.9.0"
+	dbosForNode   = "5.3.0"
+	pgForNode     = "8.23.1"
 	aspectJ       = "1.9.27"
 )
 
@@ -67,6 +69,10 @@ func (s *source) python() []string {
 	return []string{"env", path, installDBOS(s.t), "-B", "testdata/workflows.py"}
 }
 
+func (s *source) node() []string {
+	return []string{"node", "testdata/timed.mjs", "hooks", s.root + "/clients/node/src/index.ts"}
+}
+
 func (s *source) java() []string {
 	classes := filepath.Join(s.dir, "java")
 	jar := filepath.Join(classes, "interlok-ha-profiler.jar")
@@ -99,6 +105,17 @@ func installDBOS(t *testing.T) (python string) {
 		lab.Do(t, ".", python, "-m", "pip", "install", "dbos=="+dbosForPython)
 	}
 	return python
+}
+
+// peerInNode returns the words that run a baseline in Node.js. It installs the libraries of both.
+func peerInNode(t *testing.T, name string, db postgres) []string {
+	dir := cached(t, "dbos-"+dbosForNode+"-pg-"+pgForNode)
+	if !exists(filepath.Join(dir, "package-lock.json")) {
+		lab.Do(t, ".", "npm", "install", "--no-audit", "--prefix", dir, "@dbos-inc/dbos-sdk@"+dbosForNode, "pg@"+pgForNode)
+	}
+
+	// DBOS rejects a URL without a host, although its parameter host names the socket.
+	return []string{"node", "testdata/timed.mjs", name, dir, strings.Replace(db.url, "@/", "@localhost/", 1)}
 }
 
 // installAspectJ returns the path of the weaver's jar.

@@ -3,8 +3,8 @@
 //	WORK CALLERS SIZE NANOSECONDS PREFIX   ready
 //	go                                     done OPERATIONS NANOSECONDS P99 COMMAND-MEMORY
 //
-// The first line prepares a turn, and the second plays it. Any other answer is an error. The programs in Python and
-// Java answer in the same way.
+// The first line prepares a turn, and the second plays it. Any other answer is an error. The programs in the other
+// languages answer in the same way.
 package turn
 
 import (
