@@ -3,6 +3,7 @@
 KUBERNETES=1.31
 JDK=25
 MAVEN=3.10.3
+NODE=26
 
 night() { [ -n "${NIGHT:-}" ]; }
 
@@ -86,6 +87,12 @@ need_jdk() {
 	[[ $(javac --version 2>&1) != *"javac $JDK"* ]] || return 0
 	JAVA_HOME=$(conda_java)/lib/jvm
 	export JAVA_HOME PATH=$JAVA_HOME/bin:$PATH
+}
+
+# need_node does the same for Node.js and npm.
+need_node() {
+	[[ $(node --version 2>&1) != "v$NODE."* ]] || return 0
+	PATH=$(from_conda "node-$NODE" "nodejs=$NODE"):$PATH
 }
 
 # need_maven does the same for the JDK and Maven. The Maven of conda-forge is older, and only fetches ours.

@@ -13,6 +13,14 @@ updates:
       # packaging/require-core.sh sets the commit of the core that the adapters require.
       - dependency-name: github.com/interlok-ha/*
 
+  - package-ecosystem: npm
+    directory: /clients/node
+    schedule:
+      interval: weekly
+    groups:
+      node:
+        patterns: ['*']
+
   - package-ecosystem: github-actions
     directory: /
     schedule:

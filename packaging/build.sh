@@ -1,5 +1,5 @@
 #!/bin/bash
-# Builds dist/: tar.gz, deb and rpm of the checked-out commit, for Linux.
+# Builds dist/: tar.gz, deb and rpm of the checked-out commit, for Linux, and the package for Node.js.
 # GOARCH=arm64 builds for another processor. The same commit and toolchain give
 # the same bytes.
 set -euo pipefail
@@ -50,4 +50,9 @@ sed -f packaging/template.sed "dist/$name/interlok-ha.service" >"dist/$name/inte
 )
 tar -C dist --sort=name --owner=0 --group=0 --numeric-owner -c "$name" | gzip -n9 >"dist/$name.tar.gz"
 rm -r "dist/${name:?}"
+if [[ $(node --version 2>/dev/null) =~ ^v([0-9]+) ]] && ((BASH_REMATCH[1] >= 26)); then
+	clients/node/build.sh dist
+else
+	echo "There is no Node.js 26, so dist lacks the package for Node.js." >&2
+fi
 ls -l dist

@@ -29,7 +29,7 @@ jobs:
         with:
           fetch-depth: 0 # .ci/run compares with released commits
       - run: git config --global --add safe.directory '*' # the checkout belongs to another user
-      - uses: mamba-org/setup-micromamba@v3 # Debian lacks our versions of Python and Java
+      - uses: mamba-org/setup-micromamba@v3 # Debian lacks our versions of Python, Java and Node.js
       - run: bash .ci/run job ${{ matrix.job }}
       - id: go
         run: go env GOVERSION | sed 's/^go/version=/' >>"$GITHUB_OUTPUT"
@@ -56,6 +56,9 @@ jobs:
         with:
           distribution: temurin
           java-version: 25
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - uses: actions/setup-python@v6
         with:
           python-version-file: .python-version

@@ -29,8 +29,8 @@ func TestPackages(t *testing.T) {
 	command(t, clone, "make", "release", "ARCHES="+runtime.GOARCH)
 	built := filepath.Join(clone, "release")
 	sums := command(t, built, "cat", "SHA256SUMS")
-	if got := command(t, built, "sha256sum", "--check", "SHA256SUMS"); strings.Count(got, ": OK") != 3 {
-		t.Errorf("want a deb, an rpm and a tar.gz:\n%s", got)
+	if got := command(t, built, "sha256sum", "--check", "SHA256SUMS"); strings.Count(got, ": OK") != 4 {
+		t.Errorf("want a deb, an rpm, a tar.gz and the npm tarball:\n%s", got)
 	}
 	if lab.Full() {
 		other := cloneTo(t, 0)

@@ -1,0 +1,244 @@
+import { AsyncLocalStorage } from "node:async_hooks";
+import { randomUUID } from "node:crypto";
+import { isPermanent, permanent, textOf } from "./errors.ts";
+import { type Answer, post, Refusal } from "./instance.ts";
+import { Permission } from "./permission.ts";
+import { throughJSON } from "./values.ts";
+
+/** The id of a message or an effect. A number stands for its digits. */
+type Id = string | number;
+
+/** What an effect returns for a function that returns T. JSON stores undefined as null. */
+type Stored<T> = T extends void ? null : T;
+
+/** What the function of an effect gets. */
+interface EffectContext {
+  /** The idempotency key, which is the same each time that the effect runs. Pass it to the receiver. */
+  key: string;
+  /** Aborted when the permission to run ends, as after the loss of mastership or a cancel. */
+  signal: AbortSignal;
+}
+
+/** How a handler or an effect has ended. */
+interface Ending {
+  outcome: "completed" | "failed" | "permanent" | "interrupted" | "unstored";
+  value?: unknown;
+  thrown?: unknown;
+}
+
+/** One run of a handler. */
+interface Attempt {
+  permission: Permission;
+  lastCall: number;
+  /** The calls of effects that have not returned. Each promise resolves when its call does, or throws. */
+  running: Map<number, { name: string; ended: Promise<void> }>;
+  /** The labels that no request has carried yet. */
+  labels?: Record<string, string>;
+  /** The first call that has failed without the instance's verdict. The message cannot end after it. */
+  failure?: Error;
+  /** Set when the handler has returned. It resolves when the attempt has ended. */
+  closed?: Promise<void>;
+}
+
+/** The attempt to which the running code belongs, and the call of the effect around that code. */
+const scopes = new AsyncLocalStorage<{ attempt: Attempt; inside?: number }>();
+
+/**
+ * Calls the handler, unless this workflow has completed the message with this id. It returns the handler's value, also
+ * for a repeated message. That is undefined if the cluster has no value for the message, which is done nevertheless.
+ *
+ * If the error is permanent ({@link isPermanent}), stop delivering the message. After any other error, deliver it
+ * again. The handler then runs from its beginning, and each {@link effect} that has completed is skipped.
+ */
+export async function deliver<T>(workflow: string, id: Id, handler: () => T | PromiseLike<T>): Promise<T | undefined> {
+  const outer = scopes.getStore()?.attempt;
+  if (outer && !outer.closed) {
+    const error = new Error("a handler cannot call deliver; use an effect with an id, or a durable workflow");
+    outer.failure ??= error;
+    throw error;
+  }
+
+  const name = randomUUID();
+  const begun = await post("begin", { attempt: name, workflow, id: idText(id) });
+  if (begun.state === "busy") {
+    throw new Error(`the message ${JSON.stringify(id)} is in progress; deliver it again later`);
+  }
+  if (begun.state !== "run") {
+    return resultOf(begun, { outcome: "completed", value: begun.value }) as T | undefined;
+  }
+
+  using permission = new Permission(name);
+  const attempt: Attempt = { permission, lastCall: 0, running: new Map() };
+  const returned = await scopes.run({ attempt }, () => endingOf(handler, "failed"));
+
+  const closed = Promise.withResolvers<void>();
+  attempt.closed = closed.promise;
+  try {
+    const ending = await awaitEffects(attempt, returned);
+    return (await report(attempt, "end", { labels: takeLabels(attempt) }, ending, "failed")) as T;
+  } finally {
+    closed.resolve();
+  }
+}
+
+/** Waits for the effects that the handler has left running, as Promise.all does after an error. */
+async function awaitEffects(attempt: Attempt, returned: Ending): Promise<Ending> {
+  const [forgotten] = attempt.running.values();
+  if (forgotten && returned.outcome === "completed") {
+    attempt.failure ??= new Error(`the handler has returned before its effect "${forgotten.name}"; await the effect`);
+  }
+
+  for (const { ended } of attempt.running.values()) { // This also visits the calls that are added meanwhile.
+    await ended;
+  }
+  return attempt.failure && returned.outcome !== "failed" ? { outcome: "failed", thrown: attempt.failure } : returned;
+}
+
+/**
+ * Calls a function that acts outside the program, unless it has succeeded for this message. In that case it returns the
+ * stored result, also on the next master. The result has to be plain data that JSON does not change.
+ *
+ * The option id distinguishes effects with one name, such as one for each item of an order.
+ */
+export async function effect<T>(
+  name: string,
+  fn: (context: EffectContext) => T | PromiseLike<T>,
+  options: { id?: Id } = {},
+): Promise<Stored<T>> {
+  const { attempt, inside } = currentScope(`the effect "${name}"`);
+  const call = ++attempt.lastCall;
+
+  // A call that comes after the handler has returned must not overtake the end of its attempt. Nor may it wait for that
+  // end while other effects run, because one of them may be waiting for this call.
+  if (attempt.closed && !attempt.running.has(inside ?? 0)) {
+    if (attempt.running.size > 0) {
+      throw new Error(`the effect "${name}" does not run, because its handler has ended`);
+    }
+    await attempt.closed;
+  }
+
+  const ended = Promise.withResolvers<void>();
+  attempt.running.set(call, { name, ended: ended.promise });
+  try {
+    const begun = await beginEffect(attempt, { call, name, id: idText(options.id), inside });
+    if (begun.state !== "run") {
+      return resultOf(begun, { outcome: "completed", value: begun.value }) as Stored<T>;
+    }
+
+    const ending = await scopes.run({ attempt, inside: call }, () => runEffect(attempt, begun.key ?? "", fn));
+    return ((await report(attempt, "effect-end", { call }, ending, "unstored")) ?? null) as Stored<T>;
+  } finally {
+    attempt.running.delete(call);
+    ended.resolve();
+  }
+}
+
+/** Requests the begin of an effect. It does so again if the permission has expired before the answer was read. */
+async function beginEffect(attempt: Attempt, fields: object): Promise<Answer> {
+  for (;;) {
+    const sent = performance.now();
+    const answer = await send(attempt, "effect", { ...fields, labels: takeLabels(attempt) });
+    attempt.permission.extend(sent + (answer.forMs ?? 0));
+    if (answer.state !== "run" || attempt.permission.isValid) {
+      return answer;
+    }
+  }
+}
+
+async function runEffect(attempt: Attempt, key: string, fn: (context: EffectContext) => unknown): Promise<Ending> {
+  const controller = new AbortController();
+  using _ = attempt.permission.watch(controller);
+
+  const ending = await endingOf(() => fn({ key, signal: controller.signal }), "unstored");
+  const hasThrown = ending.outcome === "failed" || ending.outcome === "permanent";
+  return hasThrown && controller.signal.aborted ? { ...ending, outcome: "interrupted" } : ending;
+}
+
+/** Attaches a label to the message, by which `interlok-ha messages ls --label` finds it. */
+export function label(name: string, value: Id): void {
+  const { attempt } = currentScope(`the label "${name}"`);
+  attempt.labels = { ...attempt.labels, [name.toWellFormed()]: String(value).toWellFormed() };
+}
+
+function takeLabels(attempt: Attempt): Record<string, string> | undefined {
+  const { labels } = attempt;
+  attempt.labels = undefined;
+  return labels;
+}
+
+function currentScope(what: string): { attempt: Attempt; inside?: number } {
+  const scope = scopes.getStore();
+  if (!scope) {
+    throw new Error(`${what} belongs to no message; call it inside the handler of deliver`);
+  }
+  return scope;
+}
+
+/** Converts a number to a text. The instance rejects anything else that is no text, such as a missing field. */
+function idText(id: unknown): unknown {
+  return Number.isSafeInteger(id) || typeof id === "bigint" ? String(id) : id;
+}
+
+/** Calls fn. The ending has the outcome unstorable if JSON would change its value. */
+async function endingOf(fn: () => unknown, unstorable: Ending["outcome"]): Promise<Ending> {
+  let value: unknown;
+  try {
+    value = await fn();
+  } catch (thrown) {
+    return { outcome: isPermanent(thrown) ? "permanent" : "failed", thrown };
+  }
+
+  try {
+    return { outcome: "completed", value: throughJSON(value) };
+  } catch (thrown) {
+    return { outcome: unstorable, thrown };
+  }
+}
+
+/**
+ * Reports an ending, and returns its value or throws its error. If the instance cannot read the value, the ending gets
+ * the outcome unstorable.
+ */
+async function report(
+  attempt: Attempt,
+  route: "end" | "effect-end",
+  fields: object,
+  ending: Ending,
+  unstorable: Ending["outcome"],
+): Promise<unknown> {
+  const { outcome, value } = ending;
+  const error = outcome === "completed" ? undefined : textOf(ending.thrown);
+
+  let answer: Answer;
+  try {
+    answer = await send(attempt, route, { ...fields, outcome, value, error });
+  } catch (thrown) {
+    if (thrown instanceof Refusal && thrown.isForBody && value !== undefined) {
+      return report(attempt, route, fields, { outcome: unstorable, thrown }, unstorable);
+    }
+    throw thrown;
+  }
+  return resultOf(answer, ending);
+}
+
+/** Sends a request of the attempt, and notes its failure. The instance may not have received it. */
+async function send(attempt: Attempt, route: string, fields: object): Promise<Answer> {
+  try {
+    return await post(route, { attempt: attempt.permission.attempt, ...fields });
+  } catch (error) {
+    attempt.failure ??= error as Error;
+    throw error;
+  }
+}
+
+/** Returns the value or throws the error that the instance has recorded. */
+function resultOf(answer: Answer, ending: Ending): unknown {
+  switch (answer.state) {
+    case "completed":
+      return ending.value;
+    case "permanent":
+      throw permanent(answer.error); // Each attempt gets only the text, so that the handler takes the same path.
+    default:
+      throw ending.thrown;
+  }
+}

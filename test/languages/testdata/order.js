@@ -1,0 +1,14 @@
+// This delivers one order, as deliverInGo does. Its arguments are the id, and "fails" or "works" for the shipment.
+import { deliver, effect } from "interlok-ha";
+
+const [id, shipment] = process.argv.slice(2);
+
+await deliver("orders", id, async () => {
+  const receipt = await effect("charge", () => ({ by: "node", cents: 1250 }));
+  await effect("ship", ({ key }) => {
+    console.log("ship", receipt.by, receipt.cents, key);
+    if (shipment === "fails") {
+      throw new Error("the carrier is down");
+    }
+  }, { id: 7 });
+}).catch((error) => console.log(error.message));

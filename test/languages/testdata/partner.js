@@ -1,0 +1,10 @@
+// This takes the place of the guide's partner.js, and calls the test's receiver.
+export async function callPartner(action, request, { key, signal }) {
+  const response = await fetch(`${process.env.PARTNER}/${action}`, {
+    method: "POST",
+    headers: { "Idempotency-Key": key },
+    body: [request.item, request.receipt].join(" ").trim(),
+    signal,
+  });
+  return response.text();
+}
