@@ -91,7 +91,12 @@ func (s *Source) Describe(advice Advice, redelivery time.Duration) {
 // HoldBack names the messages that stay unacknowledged because their ids are known with other content, and the command
 // that discards the first of them. Both are empty if there are none. Later calls of Report send them to the instance.
 func (s *Source) HoldBack(what, discard string) {
-	s.heldBack = record.Cut(what, MaxAdvice)
+	what = record.Cut(what, MaxAdvice)
+	if what != s.heldBack {
+		s.sent = time.Time{} // The next report is sent at once.
+	}
+
+	s.heldBack = what
 	s.discard = record.Cut(discard, MaxAdvice)
 }
 
