@@ -57,6 +57,9 @@ func (s *stepStream) handleCall(line []byte) {
 	case c == nil:
 		s.answerCall(tag, new(ledger.Answer), nil)
 		return
+	case addsWork(c) && s.isFull():
+		s.refuse(tag, &admin.Error{Kind: admin.KindBusy, Detail: "too many calls of this program wait for a commit"})
+		return
 	}
 
 	if s.session == nil {
@@ -72,14 +75,26 @@ func (s *stepStream) handleCall(line []byte) {
 	// A call that may take long gets a worker of its own, so that it delays no other call.
 	if a.WaitsAlone() {
 		s.handOverCalls()
-		defer s.handOverCalls()
+		s.handOver(streamItem{size: workerOverhead, calls: []ledger.Pending{{Tag: tag, Answer: a}}, waitsAlone: true})
+		return
 	}
 
 	if s.uncommitted.calls == nil {
 		s.uncommitted.calls = s.spareList()
 	}
 	s.uncommitted.calls = append(s.uncommitted.calls, ledger.Pending{Tag: tag, Answer: a})
-	s.uncommitted.size += len(line) + stepOverhead
+	s.uncommitted.size += len(line) + callOverhead
+}
+
+// addsWork reports whether a call may wait, and can be refused without harm to the work that is running. The other
+// calls that wait end a message, so their number is limited by that of the messages.
+func addsWork(c call.Call) bool {
+	switch c.(type) {
+	case *call.Begin, *call.BeginReport, *call.Effect, *call.Publish,
+		*call.Commit, *call.Signal, *call.Due, *call.Reported, *call.Exhausted:
+		return true
+	}
+	return false
 }
 
 // applyCall passes a call to the session, and turns a panic into an error.

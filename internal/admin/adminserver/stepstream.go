@@ -24,10 +24,13 @@ import (
 // sends the lines of all its messages over one connection, without waiting for earlier answers. The lines are
 // applied in order, and an answer that waits for a commit delays no other. PROTOCOL.md §12 has the format.
 const (
-	maxStepStreams   = 128      // further programs are refused
-	maxStreamBacklog = 32 << 20 // a stream is not read while its waiting steps and unwritten answers exceed this size
-	stepOverhead     = 8 << 10  // bytes added for each waiting step, for its goroutine's stack
-	maxIdleWorkers   = 256      // idle workers that a stream keeps, because their stacks have grown already
+	maxStepStreams = 128 // further programs are refused
+	// maxStreamBacklog limits in bytes both the answers that are not written, and the calls that wait for a commit.
+	maxStreamBacklog     = 64 << 20
+	callOverhead         = 512     // bytes added for each waiting call
+	workerOverhead       = 8 << 10 // bytes added for a call that needs a worker of its own, for the goroutine's stack
+	maxCommittingWorkers = 1024    // beyond these, further calls share the next worker that becomes free
+	maxIdleWorkers       = 256     // idle workers that a stream keeps, because their stacks have grown already
 )
 
 // withStream returns a handler that serves the upgrade of a connection to a stream of steps. It passes other
@@ -79,13 +82,15 @@ type stepStream struct {
 	parser      call.Parser
 	uncommitted streamItem // the calls since the last read that wait for a commit
 
-	mu        sync.Mutex // guards the fields below
-	heldBytes int        // size in bytes of the lines that workers have yet to answer
-	room      sync.Cond  // signals that heldBytes has fallen, or that answers were taken
-	idle      int        // number of workers that wait to receive from next
-	answers   []byte     // answers that are not written yet
-	spare     []byte     // an empty buffer for answers, which can be reused
-	writing   bool       // whether a goroutine is in writeAnswers
+	mu         sync.Mutex // guards the fields below
+	heldBytes  int        // size in bytes of the calls that workers have yet to answer
+	room       sync.Cond  // signals that answers were taken
+	idle       int        // number of workers that wait to receive from next
+	committing int        // number of workers that wait for a commit
+	queued     streamItem // the calls that wait for a free worker
+	answers    []byte     // answers that are not written yet
+	spare      []byte     // an empty buffer for answers, which can be reused
+	writing    bool       // whether a goroutine is in writeAnswers
 
 	spareLists [][]ledger.Pending
 }
@@ -94,6 +99,8 @@ type stepStream struct {
 type streamItem struct {
 	size  int // how much it counts toward maxStreamBacklog
 	calls []ledger.Pending
+	// waitsAlone says that the only call cannot share its worker.
+	waitsAlone bool
 }
 
 func newStepStream(a *api, conn net.Conn, protocol string) *stepStream {
@@ -177,6 +184,16 @@ func (s *stepStream) handleLine(line []byte) {
 func (s *stepStream) handOver(st streamItem) {
 	s.mu.Lock()
 	s.heldBytes += st.size
+	if s.committing >= maxCommittingWorkers && !st.waitsAlone {
+		s.queued.calls = append(s.queued.calls, st.calls...)
+		s.queued.size += st.size
+		s.mu.Unlock()
+		return
+	}
+
+	if !st.waitsAlone {
+		s.committing++
+	}
 	if s.idle == 0 {
 		s.workers.Go(s.runWorker)
 	} else {
@@ -186,12 +203,20 @@ func (s *stepStream) handOver(st streamItem) {
 	s.next <- st
 }
 
-// awaitRoom waits while the stream's waiting steps and unwritten answers exceed maxStreamBacklog bytes.
+// isFull reports whether the calls that wait for a commit exceed maxStreamBacklog.
+func (s *stepStream) isFull() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.heldBytes > maxStreamBacklog
+}
+
+// awaitRoom waits while the program does not read its answers. The reader never waits for a commit, because the next
+// line may renew the lease of a running step.
 func (s *stepStream) awaitRoom() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for s.heldBytes+len(s.answers) > maxStreamBacklog {
-		if len(s.answers) > 0 && !s.writing {
+	for len(s.answers) > maxStreamBacklog {
+		if !s.writing {
 			s.writeAnswers()
 		} else {
 			s.room.Wait()
@@ -207,21 +232,41 @@ func (s *stepStream) runWorker() {
 	}
 }
 
-// work answers an item after its commit. It reports whether the worker should wait for more work.
+// work answers an item after its commit, and then the calls that were queued meanwhile. It reports whether the worker
+// should wait for more work.
 func (s *stepStream) work(st streamItem) bool {
 	s.commitCalls(st.calls)
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.heldBytes -= st.size
-	s.room.Signal()
 	s.writeAnswers()
+
+	if !st.waitsAlone {
+		s.commitQueued()
+		s.committing--
+	}
 
 	if s.idle >= maxIdleWorkers {
 		return false
 	}
 	s.idle++
 	return true
+}
+
+// commitQueued answers the calls that wait for a free worker. The caller holds s.mu, which is released meanwhile.
+func (s *stepStream) commitQueued() {
+	for len(s.queued.calls) > 0 {
+		st := s.queued
+		s.queued = streamItem{}
+
+		s.mu.Unlock()
+		s.commitCalls(st.calls)
+		s.mu.Lock()
+
+		s.heldBytes -= st.size
+		s.writeAnswers()
+	}
 }
 
 // refuse queues an error as the answer to a line.

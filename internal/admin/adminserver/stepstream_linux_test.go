@@ -148,26 +148,60 @@ func piped(t *testing.T, g Steps) rawStream {
 	return s
 }
 
-// A stream is not read while too much of it is unanswered, and loses nothing by that.
+// A stream refuses further work while too many of its calls wait, and answers each line.
 func TestStreamHoldsLittle(t *testing.T) {
-	const lines = 2 * maxStreamBacklog / stepOverhead
+	const waiting = maxStreamBacklog/workerOverhead + 1
 	synctest.Test(t, func(t *testing.T) {
-		g := &gatedSteps{commit: make(chan struct{}), entered: make(chan struct{}, lines)}
+		g := &gatedSteps{commit: make(chan struct{}), entered: make(chan struct{}, waiting)}
 		s := piped(t, g)
-		go func() {
-			for i := 1; i <= lines; i++ {
-				_, _ = io.WriteString(s, effectLine(i, "slow"))
-			}
-		}()
-		synctest.Wait()
-		if n := len(g.entered); n > lines/2+1 || n < lines/4 {
-			t.Errorf("%d steps wait", n)
+		for i := 1; i <= waiting; i++ {
+			_, _ = io.WriteString(s, effectLine(i, "slow"))
 		}
+		s.exchange(effectLine(waiting+1, "slow"), fmt.Sprint(waiting+1), `"kind":"busy"`)
+		s.exchange(fmt.Sprintf("99999\t%s\n", call.Append(nil, new(call.Lease))), "99999", "\t60000\n")
+
 		close(g.commit)
 		time.Sleep(time.Second) // the program is frozen, and reads no answers
-		for range lines {
+		for range waiting {
 			if line, err := s.in.ReadString('\n'); !strings.HasSuffix(line, "\t60000\n") {
 				t.Fatalf("an answer is %q, %v", line, err)
+			}
+		}
+	})
+}
+
+// stalledSteps has a ledger whose commits wait until resume is closed.
+type stalledSteps struct {
+	gatedSteps
+	resume chan struct{}
+}
+
+func (g *stalledSteps) OpenSession(int) ledger.Server {
+	cluster := &memory.Cluster{BeforeCommit: func() error {
+		<-g.resume
+		return nil
+	}}
+	return ledger.New(cluster.Promote(false)).NewSession()
+}
+
+func TestRenewalIsAnsweredWhileThousandsOfProducersWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const orders = 5000
+		g := &stalledSteps{resume: make(chan struct{})}
+		s := piped(t, g)
+		_ = s.SetDeadline(time.Now().Add(time.Minute))
+
+		for n := uint64(1); n <= orders; n++ {
+			begin := &call.BeginReport{Delivery: n, Workflow: "orders", Message: fmt.Sprint("o-", n)}
+			publish := &call.Publish{Delivery: n, Name: "ship", Run: "1"}
+			_, _ = fmt.Fprintf(s, "0\t%s\n%d\t%s\n", call.Append(nil, begin), n, call.Append(nil, publish))
+		}
+		s.exchange(fmt.Sprintf("9999\t%s\n", call.Append(nil, new(call.Lease))), "9999", "\t3600000")
+
+		close(g.resume)
+		for range orders {
+			if answer, err := s.in.ReadString('\n'); !strings.HasSuffix(answer, "\t3600000\n") {
+				t.Fatalf("a producer has the answer %q, %v, want its permission", answer, err)
 			}
 		}
 	})

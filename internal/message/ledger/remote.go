@@ -98,11 +98,12 @@ func (r *Remote) Until() time.Time { return r.began.Add(time.Duration(r.until.Lo
 // exchange sends a call, and waits for the answer. The answer says for how much longer the delivery may work, and
 // exchange extends r.until accordingly, counted from when the call was sent.
 func (r *Remote) exchange(c call.Call) (a Answer, _ error) {
-	_, isEffect := c.(*call.Effect)
-	_, isPublish := c.(*call.Publish)
+	_, isLease := c.(*call.Lease)
+	_, isRenewal := c.(*call.Renew)
+	isPaced := !isLease && !isRenewal
 
 	sent := time.Now()
-	left, rest, err := r.stream.Request(func(b []byte) []byte { return call.Append(b, c) }, isEffect || isPublish)
+	left, rest, err := r.stream.Request(func(b []byte) []byte { return call.Append(b, c) }, isPaced)
 	if err != nil {
 		return a, err
 	}
@@ -116,7 +117,7 @@ func (r *Remote) exchange(c call.Call) (a Answer, _ error) {
 	}
 
 	a.Left = left
-	if _, isLease := c.(*call.Lease); left > 0 && !isLease { // The shared lease may exclude this delivery
+	if left > 0 && !isLease { // The shared lease may exclude this delivery
 		r.extend(sent.Add(left))
 	}
 	return a, nil

@@ -10,7 +10,7 @@ import (
 // maxUnwritten is how many bytes may wait to be written before unimportant calls are dropped.
 const maxUnwritten = 8 << 20
 
-// maxUnread limits how many paced calls, such as the starts of effects, may be sent without the instance having read
+// maxUnread limits how many paced calls, which are all but the renewals, may be sent without the instance having read
 // them; see [Calls.Request]. The instance reads the lines in their order. Behind thousands of calls, the renewal of a
 // permission to work would be answered only after that permission has expired.
 const maxUnread = 512
