@@ -91,6 +91,9 @@ func (s *Session) Call(c call.Call) (Answer, error) {
 	}
 
 	a, err := s.Apply(c)
+	if begin, isBegin := c.(*call.Begin); isBegin && errors.Is(err, ErrStopping) {
+		return a, cmp.Or(s.ledger.commitRefusal(begin), err)
+	}
 	if err == nil && a.NeedsCommit() {
 		if !a.WaitsAlone() && !a.mayStayUncommitted {
 			return s.commitInBatch(&Pending{Answer: a})

@@ -54,8 +54,9 @@ func (l *Ledger) awaitSignal() error {
 
 // refuseForStop refuses a call.Begin during a planned stop, and if necessary stores the message so that Resume can run
 // it later. The refusal waits for the commit of that record if the program has not yet received the signal to stop, or
-// if the grace period that the call has requested lasts. Otherwise the program has to exit within its timeout, so the
-// refusal is immediate, and the handover commits all such records together.
+// if the grace period that the call has requested lasts. Otherwise a command has to exit within its timeout, so the
+// refusal is immediate. Its instance outlives it, and the handover commits all such records together. For an embedded
+// program, see commitRefusal.
 func (s *Session) refuseForStop(rec record.Record, c *call.Begin, term uint64) (Answer, error) {
 	l := s.ledger
 	why := ErrStopping
@@ -69,6 +70,24 @@ func (s *Session) refuseForStop(rec record.Record, c *call.Begin, term uint64) (
 		return Answer{State: AnswerFailed, term: term, refusal: why}, nil
 	}
 	return Answer{}, why
+}
+
+// commitRefusal waits for the commit of a message that a planned stop has refused to an embedded program, if Resume has
+// to find that message. The program may exit as soon as it has the refusal, and its instance ends with it. Concurrent
+// refusals share a commit.
+//
+// A program that passes a long list one by one needs a commit for each message, and could not finish before the stop's
+// timeout. So the waits end with the longest grace period, and the handover commits the remaining records together.
+func (l *Ledger) commitRefusal(c *call.Begin) error {
+	l.store.Lock()
+	isResumed := c.IsRetriedByCaller() && l.resumers[c.Workflow] > 0
+	hasTime := l.isInGrace(l.grace)
+	l.store.Unlock()
+
+	if !isResumed || !hasTime {
+		return nil
+	}
+	return l.store.Commit()
 }
 
 // keepForResume saves a message that a planned stop has refused, if the program runs Resume for its workflow, and
@@ -110,8 +129,12 @@ func (l *Ledger) Refuse(begin *call.Begin) {
 	if needed {
 		s := l.NewSession()
 		defer s.Close()
-		if a, _ := s.begin(begin); a.refusal != nil {
-			_ = l.store.Commit() // the program gets the error of its context in any case
+
+		// The program gets the error of its context in any case.
+		if a, err := s.begin(begin); a.refusal != nil {
+			_ = l.store.Commit()
+		} else if errors.Is(err, ErrStopping) {
+			_ = l.commitRefusal(begin)
 		}
 	}
 }

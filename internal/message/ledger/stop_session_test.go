@@ -79,3 +79,37 @@ func TestEachGracePeriodBeginsWithItsOwnStop(t *testing.T) {
 		wantCall(t, service, beginEffect("ship"), ledger.ErrStopping)
 	})
 }
+
+// An embedded program may exit as soon as it has the refusal, and the instance ends with it.
+func TestRefusalOfAnEmbeddedProgramIsCommitted(t *testing.T) {
+	begin := &call.Begin{Delivery: 1, Workflow: "orders", Message: "o-1"}
+	for name, refuse := range map[string]func(*ledger.Ledger){
+		"with a live context":   func(l *ledger.Ledger) { wantCall(t, l.NewSession(), begin, ledger.ErrStopping) },
+		"with an ended context": func(l *ledger.Ledger) { l.Refuse(begin) },
+	} {
+		cluster := new(memory.Cluster)
+		l := ledger.New(cluster.Promote(false))
+		wantCall(t, l.NewSession(), &call.Due{Workflow: "orders"}, nil)
+		l.SetGrace(time.Minute)
+		l.Drain(time.Minute)
+		refuse(l)
+
+		cluster.Promote(true) // The successor lacks all that was not committed.
+		if got := cluster.Records(); len(got) != 1 {
+			t.Errorf("after a refusal %s, the successor has %d records, want 1", name, len(got))
+		}
+	}
+}
+
+// The instance of a command outlives it, and commits the refused messages together.
+func TestRefusalOfACommandAfterItsSignalNeedsNoCommit(t *testing.T) {
+	l := ledger.New(new(memory.Cluster).Promote(false))
+	s := l.NewSession()
+	wantCall(t, s, &call.Due{Workflow: "orders"}, nil)
+	l.SetGrace(time.Minute)
+	l.Drain(time.Minute)
+
+	if a, err := s.Apply(beginOrder(1, "o-1", 0)); !errors.Is(err, ledger.ErrStopping) || a.NeedsCommit() {
+		t.Errorf("Apply = %+v, %v, want ErrStopping without a commit", a, err)
+	}
+}
