@@ -32,16 +32,16 @@ type modelAttempt interface {
 func (m *hooksMember) begin(workflow, id string, s style, once bool) (modelAttempt, error) {
 	if s == posted {
 		a := &postedAttempt{steps: m.steps, workflow: workflow, id: id}
-		_, err := a.post(admin.Step{Kind: admin.StepWorkflow, Step: workflow, Phase: admin.StepStarted, Once: once})
+		_, err := a.post(admin.Step{Kind: admin.StepWorkflow, Step: workflow, Phase: admin.StepStarted, Once: &once})
 		if err != nil {
 			return nil, err
 		}
 		return a, nil
 	}
 
-	var options []profiler.StepOption
+	options := []profiler.StepOption{profiler.Again()}
 	if once && s == wrapped {
-		options = append(options, profiler.Once())
+		options[0] = profiler.Once()
 	}
 	orders := m.profiler.Workflow(workflow, options...)
 

@@ -180,5 +180,5 @@ func TestStoppedForgetsSteps(t *testing.T) {
 
 // started returns a report that a step of the message o-17 has begun.
 func started(kind, name string) []admin.Step {
-	return []admin.Step{{ID: "o-17", Kind: kind, Step: name, Phase: admin.StepStarted}}
+	return []admin.Step{{ID: "o-17", Kind: kind, Step: name, Phase: admin.StepStarted, Once: new(false)}}
 }

@@ -33,7 +33,7 @@ func TestTakenIsKept(t *testing.T) {
 	expect(t, "a's mastership", masters)
 
 	start := func(id string) admin.Step {
-		return admin.Step{ID: id, Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted}
+		return admin.Step{ID: id, Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted, Once: new(false)}
 	}
 	report := func(want admin.Kind, state string, s admin.Step) {
 		t.Helper()
@@ -44,7 +44,7 @@ func TestTakenIsKept(t *testing.T) {
 		}
 	}
 	once := start("o-1")
-	once.Once = true
+	once.Once = new(true)
 	report("", "", once)
 	report(admin.KindDuplicate, "in-flight", once)
 	end := start("o-1")
@@ -104,7 +104,7 @@ func TestOnceAfterARestart(t *testing.T) {
 		}
 	}, pauseProof...)
 	defer c.running(n)()
-	once := []admin.Step{{ID: "o-1", Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted, Once: true}}
+	once := []admin.Step{{ID: "o-1", Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted, Once: new(true)}}
 	for run := range 2 {
 		if run > 0 {
 			die <- errors.New("crashed")

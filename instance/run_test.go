@@ -88,7 +88,7 @@ func TestRunHandsOver(t *testing.T) {
 	published := make(chan struct{})
 	a := c.start("a", func(ctx context.Context, m *Master) error {
 		p := m.Profiler()
-		orders, publish := p.Workflow("orders"), p.Producer("publish", profiler.Fence())
+		orders, publish := p.Workflow("orders", profiler.Again()), p.Producer("publish", profiler.Fence())
 		if err := orders.Do(ctx, "done", func(ctx context.Context) error { return nil }); err != nil {
 			return err
 		}

@@ -15,17 +15,17 @@ func TestMessagesGoOnWhenTheMemoryIsFull(t *testing.T) {
 	a, b := start(t, "a", small), start(t, "b", small)
 	a.promote(t, 1)
 	b.follow(t, a, 1)
-	orders, send := a.profiler.Workflow("orders"), a.profiler.Producer("send", profiler.Fence())
+	orders, send := a.profiler.Workflow("orders", profiler.Again()), a.profiler.Producer("send", profiler.Fence())
 	var begun []context.Context
 
 	for a.Stats().Full == 0 {
-		in, _ := orders.BeginPayload(t.Context(), fmt.Sprint("o-", len(begun)), make([]byte, 50<<10))
+		in, _, _ := orders.BeginPayload(t.Context(), fmt.Sprint("o-", len(begun)), make([]byte, 50<<10))
 		begun = append(begun, in)
 		a.settled(t)
 	}
 
 	for n := 0; a.Stats().Full == 1; n++ { // small ones fill what is left
-		_, _ = orders.Begin(t.Context(), fmt.Sprint("small-", n))
+		_, _, _ = orders.Begin(t.Context(), fmt.Sprint("small-", n))
 		a.settled(t)
 	}
 

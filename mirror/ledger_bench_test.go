@@ -37,7 +37,7 @@ func deliverResults[T any](b *testing.B, result T) {
 // BenchmarkDo is like BenchmarkDeliver for reported messages with one producer.
 func BenchmarkDo(b *testing.B) {
 	p := programBesideASlave(b)
-	orders, charge := p.Workflow("orders"), p.Producer("charge")
+	orders, charge := p.Workflow("orders", profiler.Again()), p.Producer("charge")
 	handle := func(ctx context.Context) error { return charge.Do(ctx, "", succeed) }
 	processMessages(b, func(id string) error { return orders.Do(b.Context(), id, handle) })
 }

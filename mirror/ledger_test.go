@@ -17,7 +17,7 @@ func TestOnlyAFencedProducerNeedsASlaveWithoutAQuorum(t *testing.T) {
 	a.promote(t, 1)
 
 	send := func(id string, options ...profiler.StepOption) error {
-		return a.profiler.Workflow("orders").Do(t.Context(), id, func(ctx context.Context) error {
+		return a.profiler.Workflow("orders", profiler.Again()).Do(t.Context(), id, func(ctx context.Context) error {
 			return a.profiler.Producer("send", options...).Do(ctx, "", succeed)
 		})
 	}

@@ -131,7 +131,7 @@ func TestHandOver(t *testing.T) {
 			a.promote(t, 1)
 			b.follow(t, a, 1)
 			p := a.profiler
-			orders, validate, publish := p.Workflow("orders"), p.Service("validate"), p.Producer("publish")
+			orders, validate, publish := p.Workflow("orders", profiler.Again()), p.Service("validate"), p.Producer("publish")
 			ctx := t.Context()
 			broken := errors.New("no stock")
 
@@ -143,12 +143,12 @@ func TestHandOver(t *testing.T) {
 			if err := orders.Do(ctx, "bad", func(context.Context) error { return broken }); !errors.Is(err, broken) {
 				t.Fatal(err)
 			}
-			first, _ := orders.BeginPayload(ctx, "z-first", []byte("bytes"))
-			_, _ = validate.Begin(first, "")
-			second, _ := orders.Begin(ctx, "a-second")
-			_, _ = publish.Begin(second, "")
-			third, span := orders.Begin(ctx, "third")
-			_, sent := publish.Begin(third, "")
+			first, _, _ := orders.BeginPayload(ctx, "z-first", []byte("bytes"))
+			_, _, _ = validate.Begin(first, "")
+			second, _, _ := orders.Begin(ctx, "a-second")
+			_, _, _ = publish.Begin(second, "")
+			third, span, _ := orders.Begin(ctx, "third")
+			_, sent, _ := publish.Begin(third, "")
 			sent.End(nil)
 			now := time.Now()
 			a.ending.Store(&now) // what fails now is not finished
@@ -187,11 +187,11 @@ func TestHandOver(t *testing.T) {
 			}
 
 			// The successor does what is left to do.
-			orders = b.profiler.Workflow("orders")
+			orders = b.profiler.Workflow("orders", profiler.Again())
 			if err := orders.Do(ctx, "z-first", func(context.Context) error { return nil }); err != nil {
 				t.Fatal(err)
 			}
-			_, _ = orders.Begin(ctx, "a-second")
+			_, _, _ = orders.Begin(ctx, "a-second")
 			b.settled(t)
 			if err := b.Settle("third", Done); err != nil {
 				t.Error(err)
@@ -214,13 +214,13 @@ func TestHandOver(t *testing.T) {
 func TestReset(t *testing.T) {
 	a := start(t, "a", nil)
 	a.promote(t, 1)
-	ctx, span := a.profiler.Workflow("orders").Begin(t.Context(), "m")
+	ctx, span, _ := a.profiler.Workflow("orders", profiler.Again()).Begin(t.Context(), "m")
 	a.settled(t)
 	a.Reset()
 	if err := a.Settle("m", Done); err != nil {
 		t.Fatal(err)
 	}
-	_, v := a.profiler.Service("validate").Begin(ctx, "")
+	_, v, _ := a.profiler.Service("validate").Begin(ctx, "")
 	v.End(nil)
 	a.settled(t)
 	if !a.Seen("m") {
@@ -270,7 +270,7 @@ func TestMany(t *testing.T) {
 			a.promote(t, 1)
 			b.follow(t, a, 1)
 			p := a.profiler
-			orders, validate, publish := p.Workflow("orders"), p.Service("validate"), p.Producer("publish")
+			orders, validate, publish := p.Workflow("orders", profiler.Again()), p.Service("validate"), p.Producer("publish")
 			const workers, each = 8, 200
 			var wg sync.WaitGroup
 

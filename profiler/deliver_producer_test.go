@@ -29,13 +29,12 @@ func TestRulesOfAProducerInsideADelivery(t *testing.T) {
 		}
 	})
 
-	showRule(t, "Begin cancels the context, but the delivery counts, because the caller may have sent", func(r *rig) {
-		r.equal(r.deliver(func(ctx context.Context) error {
-			ctx, span := r.p.Producer("mail").Begin(ctx, "")
-			defer span.End(nil)
-			r.contains(context.Cause(ctx), "inside profiler.Effect")
+	showRule(t, "Begin returns the refusal, and the delivery fails even if the handler ignores it", func(r *rig) {
+		r.contains(r.deliver(func(ctx context.Context) error {
+			_, _, err := r.p.Producer("mail").Begin(ctx, "")
+			r.contains(err, "inside profiler.Effect")
 			return nil
-		}), nil)
+		}), "inside profiler.Effect")
 	})
 
 	showRule(t, "it runs inside an effect, a part or an undo, and a service or a sender runs anywhere", func(r *rig) {

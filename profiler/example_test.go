@@ -129,7 +129,7 @@ func ExampleProfiler_Flush() {
 
 func ExampleProfiler_Stats() {
 	p, stop := listen()
-	_, span := p.Workflow("orders").Begin(context.Background(), "")
+	_, span, _ := p.Workflow("orders").Begin(context.Background(), "")
 	s := p.Stats()
 	fmt.Printf("%d in flight, %d without an id, %d dropped\n", s.Open, s.Unnamed, s.Dropped)
 	span.End(nil)
@@ -139,7 +139,7 @@ func ExampleProfiler_Stats() {
 
 func ExampleProfiler_Running() {
 	p, stop := listen()
-	_, span := p.Workflow("orders").Begin(context.Background(), "4711")
+	_, span, _ := p.Workflow("orders").Begin(context.Background(), "4711")
 	fmt.Println(p.Running("4711"))
 	span.End(nil)
 	fmt.Println(p.Running("4711"))
@@ -203,7 +203,7 @@ func ExampleProfiler_Consumer() {
 
 func ExampleProfiler_Service() {
 	p, stop := listen(printer{})
-	_, span := p.Workflow("orders").Begin(context.Background(), "4711")
+	_, span, _ := p.Workflow("orders").Begin(context.Background(), "4711")
 	// Code that has no context to hand on says the id.
 	_ = p.Service("validate").Do(context.Background(), "4711", func(context.Context) error { return nil })
 	span.End(nil)
@@ -319,7 +319,10 @@ func ExampleStep_Begin() {
 	p, stop := listen(printer{})
 	flow := p.Workflow("orders")
 	handle := func(ctx context.Context, o *Order) (err error) {
-		ctx, span := flow.Begin(ctx, o.Number)
+		ctx, span, err := flow.Begin(ctx, o.Number)
+		if err != nil {
+			return err
+		}
 		defer span.End(&err)
 
 		return validate(ctx, o)
@@ -331,7 +334,7 @@ func ExampleStep_Begin() {
 
 func ExampleStep_BeginPayload() {
 	p, _ := profiler.New(profiler.Config{Payload: true})
-	ctx, span := p.Workflow("orders").BeginPayload(context.Background(), "4711", []byte("3 apples"))
+	ctx, span, _ := p.Workflow("orders").BeginPayload(context.Background(), "4711", []byte("3 apples"))
 	m, _ := profiler.From(ctx)
 	fmt.Printf("%s\n", m.Payload)
 	span.End(nil)
@@ -342,7 +345,7 @@ func ExampleSpan_End() {
 	p, stop := listen(printer{})
 	flow := p.Workflow("orders")
 	handle := func(ctx context.Context) (err error) {
-		_, span := flow.Begin(ctx, "4711")
+		_, span, _ := flow.Begin(ctx, "4711")
 		defer span.End(&err) // sees the error that is returned, and panics
 		panic("no stock")
 	}
@@ -367,11 +370,11 @@ func (timer) Observe(batch []profiler.Event) {
 
 func ExampleSpan_EndAfter() {
 	p, stop := listen(timer{})
-	ctx, order := p.Workflow("orders").Begin(context.Background(), "4711")
-	_, span := p.Service("price").Begin(ctx, "")
+	ctx, order, _ := p.Workflow("orders").Begin(context.Background(), "4711")
+	_, span, _ := p.Service("price").Begin(ctx, "")
 	span.EndAfter(600*time.Microsecond, nil) // another process has run and timed the step
 	order.EndAfter(time.Minute, nil)
-	_, order = p.Workflow("orders").Begin(context.Background(), "4711")
+	_, order, _ = p.Workflow("orders").Begin(context.Background(), "4711")
 	order.EndAfter(time.Hour, errors.New("no stock"))
 	stop()
 	// Output:
@@ -384,7 +387,7 @@ func ExampleSpan_EndAfter() {
 
 func ExampleSpan_Run() {
 	p, stop := listen(printer{})
-	_, span := p.Workflow("orders").Begin(context.Background(), "4711")
+	_, span, _ := p.Workflow("orders").Begin(context.Background(), "4711")
 	if err := span.Run(func() error { return nil }); err == nil {
 		span.End(nil) // once the broker has taken the ack
 	}
@@ -544,17 +547,34 @@ func ExampleOnce() {
 	// the message "4711" is done
 }
 
-func ExampleDuplicate() {
-	p, stop := listen()
-	flow := p.Workflow("orders", profiler.Once())
-	_, first := flow.Begin(context.Background(), "4711")
-	ctx, second := flow.Begin(context.Background(), "4711") // delivered to another worker
-	if dup := profiler.Duplicate(ctx); dup != nil {
-		fmt.Println("not begun:", dup)
+func ExampleAgain() {
+	p := inMemory()
+	report := p.Workflow("report", profiler.Again())
+	for range 2 {
+		_ = report.Do(context.Background(), "nightly", func(ctx context.Context) error {
+			return p.Producer("mail").Do(ctx, "", func(context.Context) error {
+				_, err := fmt.Println("sent")
+				return err
+			})
+		})
 	}
-	second.End(nil)
-	first.End(nil)
-	stop()
+	// Output:
+	// sent
+	// sent
+}
+
+func ExampleDuplicate() {
+	orders := inMemory().Workflow("orders", profiler.Once())
+	_, first, err := orders.Begin(context.Background(), "4711")
+	if err != nil {
+		return
+	}
+	defer first.End(nil)
+
+	ctx, _, err := orders.Begin(context.Background(), "4711") // delivered to another worker
+	if err != nil && profiler.Duplicate(ctx) != nil {
+		fmt.Println("not begun:", err)
+	}
 	// Output: not begun: the message "4711" is under way
 }
 

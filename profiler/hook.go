@@ -5,33 +5,31 @@ import "context"
 // Begin starts the step for the message with the given id, and returns the context that the step should use. An empty
 // id means the message in ctx; if there is none, a workflow generates an id. Each Begin needs one End:
 //
-//	ctx, span := step.Begin(ctx, id)
+//	ctx, span, err := step.Begin(ctx, id)
+//	if err != nil {
+//		return err
+//	}
 //	defer span.End(&err)
 //
-// A workflow or a producer can be refused, as [Step.Do] describes. The span is then the zero value, the returned
-// context is already cancelled, and context.Cause returns the reason. So check the context before you do the work, or
-// use Do, which checks it for you.
-func (s *Step) Begin(ctx context.Context, id string) (_ context.Context, sp Span) {
+// A workflow or a producer can be refused, as [Step.Do] describes. Its work must not run then. The span is the zero
+// value, and the returned context is cancelled with the error as its cause.
+func (s *Step) Begin(ctx context.Context, id string) (_ context.Context, sp Span, err error) {
 	if s != nil { // the compiler inlines this function, so a disabled step costs no call
-		ctx, sp = s.BeginPayload(ctx, id, nil)
+		ctx, sp, err = s.BeginPayload(ctx, id, nil)
 	}
-	return ctx, sp
+	return ctx, sp, err
 }
 
 // BeginPayload is like Begin, but also takes the message's content. The content is copied and kept only if the step is
 // a workflow and Config.Payload is set.
-func (s *Step) BeginPayload(ctx context.Context, id string, payload []byte) (context.Context, Span) {
+func (s *Step) BeginPayload(ctx context.Context, id string, payload []byte) (context.Context, Span, error) {
 	if s == nil {
-		return ctx, Span{}
+		return ctx, Span{}, nil
 	}
 
 	ctx, sp, err := s.enter(ctx, id, payload)
 	if err != nil {
-		// Woven code declares with this key that it obeys a refusal, as Do does. Other callers may send all the same.
-		if ctx.Value((*Step)(nil)) == s {
-			failIfProducerRefused(ctx, err)
-		}
-
+		failIfProducerRefused(ctx, err)
 		if s.kind == Workflow {
 			ctx = context.WithValue(ctx, refusedWorkflowKey{}, s)
 		}
@@ -39,9 +37,9 @@ func (s *Step) BeginPayload(ctx context.Context, id string, payload []byte) (con
 		// If ctx has ended, its cause would hide err.
 		refused, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 		cancel(err)
-		return refused, Span{}
+		return refused, Span{}, err
 	}
-	return ctx, sp
+	return ctx, sp, nil
 }
 
 // refusedWorkflowKey marks the context of a workflow that Begin has refused. If its caller goes on all the same, the
@@ -62,7 +60,7 @@ func (s *Step) enter(ctx context.Context, id string, payload []byte) (context.Co
 		return a.enter(ctx, s)
 	}
 
-	if s.remember > 0 && !s.once {
+	if s.remember > 0 && s.repetition != duplicate {
 		s.warnOfRemember("this hook skips no done message; add Once, or use Deliver")
 	}
 	if s.kind == Workflow {
@@ -83,6 +81,7 @@ func (s *Step) enter(ctx context.Context, id string, payload []byte) (context.Co
 //
 //   - The step is a producer inside a workflow, or a workflow made with [Once], and the cluster cannot record its
 //     start. For example, this instance is not master, or an operator has cancelled the message.
+//   - The step is a producer inside a workflow that has neither [Once] nor [Again]. The workflow then fails too.
 //   - The step is a workflow, the program is in warm standby, and it or ctx ends before the instance is master.
 //   - The step is a workflow, and the message is being processed already, or [Once] finds it done. The error is or
 //     wraps a [*DuplicateError].

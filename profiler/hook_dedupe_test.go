@@ -10,7 +10,7 @@ import (
 
 func TestRulesOfDedupeForAParcel(t *testing.T) {
 	showRule(t, "it passes every producer until one with Fence has sent it", func(r *rig) {
-		ctx, _ := r.orders.Begin(r.Context(), "o-1")
+		ctx, _, _ := r.orders.Begin(r.Context(), "o-1")
 		label := r.p.Producer("label")
 		ship := r.p.Producer("ship", profiler.Fence())
 

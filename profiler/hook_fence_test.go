@@ -15,14 +15,14 @@ import (
 func TestRulesOfAFencedStep(t *testing.T) {
 	showRule(t, "of any kind, it waits for the commit", func(r *rig) {
 		r.cluster.BeforeCommit = func() error { return errNoQuorum }
-		ctx, _ := r.orders.Begin(r.Context(), "o-1")
+		ctx, _, _ := r.orders.Begin(r.Context(), "o-1")
 		r.wantError(r.p.Service("send", profiler.Fence()).Do(ctx, "", r.never), errNoQuorum)
-		r.wantError(r.p.Workflow("mails", profiler.Fence()).Do(r.Context(), "m-1", r.never), errNoQuorum)
+		r.wantError(r.p.Workflow("mails", profiler.Fence(), profiler.Again()).Do(r.Context(), "m-1", r.never), errNoQuorum)
 	})
 
 	showRule(t, "its context has the lease, and ends with the step", func(r *rig) {
-		ctx, _ := r.orders.Begin(r.Context(), "o-1")
-		ctx, span := r.p.Producer("send", profiler.Fence()).Begin(ctx, "")
+		ctx, _, _ := r.orders.Begin(r.Context(), "o-1")
+		ctx, span, _ := r.p.Producer("send", profiler.Fence()).Begin(ctx, "")
 		until, ok := profiler.Lease(ctx)
 		r.equal(ok && until.After(time.Now()), true)
 		r.equal(ctx.Err(), nil)
@@ -33,8 +33,8 @@ func TestRulesOfAFencedStep(t *testing.T) {
 
 	showRule(t, "its context ends at a cancel, and with the term", func(r *rig) {
 		send := r.p.Producer("send", profiler.Fence())
-		cancelled, _ := send.Begin(r.Context(), "m-1")
-		deposed, _ := send.Begin(r.Context(), "m-2")
+		cancelled, _, _ := send.Begin(r.Context(), "m-1")
+		deposed, _, _ := send.Begin(r.Context(), "m-2")
 
 		r.equal(r.ledger.Cancel("m-1"), nil)
 		r.wantError(context.Cause(cancelled), delivery.ErrCancelled)
@@ -76,7 +76,7 @@ func TestRulesOfAFencedStep(t *testing.T) {
 	})
 
 	showRule(t, "after its workflow it is refused, unless it has an id of its own", func(r *rig) {
-		ctx, span := r.orders.Begin(r.Context(), "o-1")
+		ctx, span, _ := r.orders.Begin(r.Context(), "o-1")
 		span.End(nil)
 
 		send := r.p.Producer("send", profiler.Fence())
@@ -86,8 +86,8 @@ func TestRulesOfAFencedStep(t *testing.T) {
 	})
 
 	showRule(t, "if it outlives a failed workflow, the next attempt has to wait for it", func(r *rig) {
-		ctx, workflow := r.orders.Begin(r.Context(), "o-1")
-		ctx, send := r.p.Producer("send", profiler.Fence()).Begin(ctx, "")
+		ctx, workflow, _ := r.orders.Begin(r.Context(), "o-1")
+		ctx, send, _ := r.p.Producer("send", profiler.Fence()).Begin(ctx, "")
 		workflow.End(new(errClosed))
 
 		once := r.p.Workflow("orders", profiler.Once())
@@ -102,7 +102,7 @@ func TestRulesOfAFencedStep(t *testing.T) {
 
 func TestFencedStepIsRefusedWithoutALedger(t *testing.T) {
 	p, _ := profiler.New(profiler.Config{})
-	ctx, _ := p.Workflow("orders").Begin(t.Context(), "o-1")
+	ctx, _, _ := p.Workflow("orders").Begin(t.Context(), "o-1")
 	for _, s := range []*profiler.Step{p.Producer("send", profiler.Fence()), p.Workflow("mails", profiler.Fence())} {
 		wantText(t, s.Do(ctx, "m-1", forbidden), "profiler.Connect")
 	}

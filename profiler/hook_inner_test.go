@@ -11,7 +11,8 @@ import (
 
 // beginWoven begins a step as woven code does.
 func beginWoven(ctx context.Context, s *profiler.Step) (context.Context, profiler.Span) {
-	return s.Begin(context.WithValue(ctx, (*profiler.Step)(nil), s), "o-1")
+	ctx, span, _ := s.Begin(context.WithValue(ctx, (*profiler.Step)(nil), s), "o-1")
+	return ctx, span
 }
 
 func TestRulesOfAnInnerWorkflow(t *testing.T) {
@@ -47,14 +48,14 @@ func TestRulesOfAnInnerWorkflow(t *testing.T) {
 	})
 
 	showRule(t, "a wrapped message ends with its own workflow", func(r *rig) {
-		ctx, outer := r.orders.Begin(r.Context(), "o-1")
+		ctx, outer, _ := r.orders.Begin(r.Context(), "o-1")
 		beginWoven(ctx, r.p.Workflow("billing"))
 		outer.End(nil)
 		r.equal(r.stage(), record.StageDone)
 	})
 
 	showRule(t, "it is not refused if it begins while the outer one ends", func(r *rig) {
-		ctx, outer := r.orders.Begin(r.Context(), "o-1")
+		ctx, outer, _ := r.orders.Begin(r.Context(), "o-1")
 
 		// The end of a workflow does not overtake this producer, so it has not reached the ledger yet.
 		committed := make(chan struct{})

@@ -23,12 +23,14 @@ import (
 // maxStoredPayload is the largest payload that the ledger receives, in bytes.
 const maxStoredPayload = 256 << 10
 
-var errTooManySteps = errors.New("too many steps of its message are running; wait for some, or make several messages")
+var errTooManyProducers = errors.New("the record of its message has no room for a producer with a further name; " +
+	"use fewer names, or make several messages")
 
 // recording is the connection of one attempt of a workflow with its message in the ledger.
 type recording struct {
 	profiler *Profiler
 	id       string
+	workflow string
 	number   uint64 // identifies the attempt in the calls
 	caller   ledger.Caller
 	until    func() time.Time // returns until when this instance is sure to be master
@@ -39,7 +41,7 @@ type recording struct {
 	open sync.WaitGroup
 	// starting counts the producers that wait for their commit. The end of the workflow must not overtake them.
 	starting sync.WaitGroup
-	// hasProducer says that a producer was called. Even a refused one may have published, if it has used Step.Begin.
+	// hasProducer says that a producer was called, even if it was refused.
 	hasProducer atomic.Bool
 
 	mu sync.Mutex // guards the fields below
@@ -58,7 +60,7 @@ func (s *Step) beginRecord(ctx context.Context, id string, payload []byte) (*rec
 		return nil, s.beginError(id, err)
 	}
 
-	r := &recording{profiler: p, id: id, number: lastDelivery.Add(1)}
+	r := &recording{profiler: p, id: id, workflow: s.name, number: lastDelivery.Add(1)}
 	answer, err := r.begin(ctx, s, payload)
 	if err != nil {
 		p.warnOfLostRecord(id, err)
@@ -102,6 +104,7 @@ func (r *recording) begin(ctx context.Context, s *Step, payload []byte) (_ ledge
 	if len(payload) <= maxStoredPayload {
 		c.Payload = payload
 	}
+	c.Undeclared = s.kind == Workflow && s.repetition == undeclared
 	if s.refusesDuplicates() {
 		c.Once = true
 		c.Remember = s.remember
@@ -109,13 +112,8 @@ func (r *recording) begin(ctx context.Context, s *Step, payload []byte) (_ ledge
 	return r.caller.Call(&c)
 }
 
-// beginError returns the error for a message whose start has failed. With Once, the message may be done or in progress
-// elsewhere. The error then wraps a DuplicateError, so that a caller of Begin who only asks Duplicate refuses it too.
+// beginError returns the error for a message whose start has failed.
 func (s *Step) beginError(id string, cause error) error {
-	if s.refusesDuplicates() {
-		return fmt.Errorf("the check for duplicates did not finish, so the profiler assumes that %w: %w",
-			&DuplicateError{ID: id}, cause)
-	}
 	return fmt.Errorf("profiler: %.64q does not run for the message %.64q: %w", s.name, id, cause)
 }
 
@@ -171,15 +169,18 @@ func (r *recording) beginProducer(s *Step, run, parcel string) error {
 		return err
 	case answer.State == ledger.Cancelled:
 		return delivery.ErrCancelled
+	case answer.State == ledger.Undeclared:
+		return undeclaredError(r.workflow)
 	case answer.State == ledger.Full:
-		return errTooManySteps
+		return errTooManyProducers
 	case answer.State != "":
 		return fmt.Errorf("the instance has answered %.64q", answer.State)
 	}
 	return nil
 }
 
-// end sends the end of the workflow. It returns an error if the workflow has published, and its end is not committed.
+// end sends the end of the workflow. It returns an error if the workflow has published, and its end is not committed,
+// or if it has ignored that it must not publish.
 //
 // A failed message stays reserved until its fenced steps have ended, because its next attempt would repeat them.
 func (r *recording) end(c call.End) error {
@@ -199,8 +200,10 @@ func (r *recording) end(c call.End) error {
 	}
 	r.mu.Unlock()
 
-	_, err := r.caller.Call(&c)
+	answer, err := r.caller.Call(&c)
 	switch {
+	case answer.State == ledger.Undeclared:
+		return fmt.Errorf("profiler: the message %.64q has failed: %w", r.id, undeclaredError(r.workflow))
 	case err == nil:
 		return nil
 	case r.hasProducer.Load():

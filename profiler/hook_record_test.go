@@ -82,10 +82,10 @@ func TestRulesOfAProducer(t *testing.T) {
 
 	showRule(t, "it does not run unless its start is committed", func(r *rig) {
 		r.cluster.BeforeCommit = func() error { return errNoQuorum }
-		ctx, _ := r.orders.Begin(r.Context(), "o-1")
+		ctx, _, _ := r.orders.Begin(r.Context(), "o-1")
 		r.wantError(r.producing(r.never)(ctx), errNoQuorum)
 
-		refused, span := r.p.Producer("ship").Begin(ctx, "")
+		refused, span, _ := r.p.Producer("ship").Begin(ctx, "")
 		r.wantError(context.Cause(refused), errNoQuorum)
 		r.equal(span, profiler.Span{})
 	})
@@ -100,14 +100,14 @@ func TestRulesOfAProducer(t *testing.T) {
 	})
 
 	showRule(t, "it does not run after a cancel", func(r *rig) {
-		ctx, _ := r.orders.Begin(r.Context(), "o-1")
+		ctx, _, _ := r.orders.Begin(r.Context(), "o-1")
 		r.equal(r.ledger.Cancel("o-1"), nil)
 		r.wantError(r.producing(r.never)(ctx), delivery.ErrCancelled)
 	})
 
 	showRule(t, "outside of a workflow, after one, and without a producer, nothing waits", func(r *rig) {
 		commits := r.countCommits()
-		ctx, span := r.orders.Begin(r.Context(), "o-1")
+		ctx, span, _ := r.orders.Begin(r.Context(), "o-1")
 		r.equal(r.p.Service("check").Do(ctx, "", succeed), nil)
 		span.End(nil)
 
@@ -126,7 +126,7 @@ func TestRulesOfAProducer(t *testing.T) {
 	showRule(t, "the end of its workflow does not overtake its start", func(r *rig) {
 		committed := make(chan struct{})
 		r.cluster.BeforeCommit = func() error { <-committed; return nil }
-		ctx, span := r.orders.Begin(r.Context(), "o-1")
+		ctx, span, _ := r.orders.Begin(r.Context(), "o-1")
 		go func() { r.equal(r.producing(forbidden)(ctx), errRan) }()
 		synctest.Wait()
 
@@ -137,7 +137,7 @@ func TestRulesOfAProducer(t *testing.T) {
 	})
 
 	showRule(t, "with an id of its own it belongs to its caller, and with Fence that id is done", func(r *rig) {
-		ctx, _ := r.orders.Begin(r.Context(), "o-1")
+		ctx, _, _ := r.orders.Begin(r.Context(), "o-1")
 		r.equal(r.p.Producer("ship", profiler.Fence()).Do(ctx, "p-1", succeed), nil)
 		r.equal(r.p.Producer("ship", profiler.Fence()).Do(ctx, "p-2", forbidden), errRan)
 
@@ -148,7 +148,7 @@ func TestRulesOfAProducer(t *testing.T) {
 	})
 
 	showRule(t, "without Fence it leaves the id that it sends to later steps", func(r *rig) {
-		ctx, span := r.orders.Begin(r.Context(), "o-1")
+		ctx, span, _ := r.orders.Begin(r.Context(), "o-1")
 		r.equal(r.p.Producer("mails").Do(ctx, "m-1", succeed), nil)
 		r.equal(strings.Join(r.record().Report.Parcels, " "), "m-1")
 		span.End(nil)
@@ -158,14 +158,14 @@ func TestRulesOfAProducer(t *testing.T) {
 	})
 
 	showRule(t, "it does not run in a workflow that Begin has refused", func(r *rig) {
-		_, first := r.orders.Begin(r.Context(), "o-1")
-		ctx, _ := r.p.Workflow("billing").Begin(r.Context(), "o-1")
+		_, first, _ := r.orders.Begin(r.Context(), "o-1")
+		ctx, _, _ := r.p.Workflow("billing").Begin(r.Context(), "o-1")
 		first.End(nil)
 		r.wantDuplicate(r.producing(r.never)(ctx), false)
 	})
 
 	showRule(t, "a ledger in the process records its message and its parcel under binary ids", func(r *rig) {
-		ctx, span := r.orders.Begin(r.Context(), "\xff1")
+		ctx, span, _ := r.orders.Begin(r.Context(), "\xff1")
 		r.equal(r.p.Producer("ship", profiler.Fence()).Do(ctx, "\xff2", succeed), nil)
 		span.End(nil)
 		r.equal(r.ledger.Seen("\xff1") && r.ledger.Seen("\xff2"), true)
@@ -199,9 +199,9 @@ func TestRulesOfAWorkflow(t *testing.T) {
 
 	showRule(t, "Once refuses a message if the cluster cannot tell whether it is done", func(r *rig) {
 		r.ledger.End()
-		ctx, _ := r.p.Workflow("orders", profiler.Once()).Begin(r.Context(), "o-1")
-		r.wantError(context.Cause(ctx), ledger.ErrNotMaster)
-		r.equal(profiler.Duplicate(ctx) != nil, true)
+		ctx, _, err := r.p.Workflow("orders", profiler.Once()).Begin(r.Context(), "o-1")
+		r.wantError(err, ledger.ErrNotMaster)
+		r.equal(profiler.Duplicate(ctx) == nil, true)
 	})
 
 	showRule(t, "Once also asks the other plugins", func(r *rig) {
@@ -209,7 +209,7 @@ func TestRulesOfAWorkflow(t *testing.T) {
 	}, knowing{seen{"o-1": true}})
 
 	showRule(t, "a second one with a running id is refused with a remedy, unless it is inside the first", func(r *rig) {
-		ctx, _ := r.orders.Begin(r.Context(), "o-1")
+		ctx, _, _ := r.orders.Begin(r.Context(), "o-1")
 		err := r.p.Workflow("billing").Do(r.Context(), "o-1", r.never)
 		r.wantDuplicate(err, false)
 		r.contains(err, "pass on the context")

@@ -131,8 +131,7 @@ func (s *Step) enterStored(ctx context.Context, id string, payload []byte) (cont
 	}
 
 	if s.kind == Workflow && s.enclosingScope(ctx, id) == nil {
-		ctx, sp, _ := s.open(ctx, &message{id: p.idOrNew(id), detail: p.copyPayload(payload)}) // Only Once fails.
-		return ctx, sp
+		return s.open(ctx, &message{id: p.idOrNew(id), detail: p.copyPayload(payload)})
 	}
 
 	m, parent := s.messageOf(ctx, id)

@@ -29,7 +29,7 @@ var ways = []struct {
 		return profiler.Wrap(s, func(ctx context.Context, _ note) error { return fn(ctx) })(ctx, note{id: "m1"})
 	}},
 	{"Begin", func(s *profiler.Step, ctx context.Context, fn func(context.Context) error) (err error) {
-		ctx, span := s.Begin(ctx, "m1")
+		ctx, span, _ := s.Begin(ctx, "m1")
 		defer span.End(&err)
 		return fn(ctx)
 	}},
@@ -171,7 +171,7 @@ func TestEndInDeferredFunction(t *testing.T) {
 				go func() {
 					defer func() { _ = recover() }()
 					var err error
-					_, span := flow.Begin(t.Context(), "m1")
+					_, span, _ := flow.Begin(t.Context(), "m1")
 					defer func() { span.End(&err) }()
 					test.how()
 				}()
@@ -314,8 +314,8 @@ func TestSameIDTwice(t *testing.T) {
 		synctest.Wait()
 
 		flow := p.Workflow("orders")
-		_, one := flow.Begin(t.Context(), "m1")
-		_, two := flow.Begin(t.Context(), "m1")
+		_, one, _ := flow.Begin(t.Context(), "m1")
+		_, two, _ := flow.Begin(t.Context(), "m1")
 		two.End(nil)
 		if !p.Running("m1") {
 			t.Error("the first workflow has ended with the second")
@@ -338,7 +338,7 @@ func TestNeverEnds(t *testing.T) {
 		synctest.Wait()
 
 		flow := p.Workflow("orders")
-		_, first := flow.Begin(t.Context(), "m1")
+		_, first, _ := flow.Begin(t.Context(), "m1")
 		err := flow.Do(t.Context(), "m2", func(ctx context.Context) error {
 			return p.Producer("publish").Do(ctx, "", forbidden)
 		})
@@ -359,11 +359,11 @@ func TestEndTwice(t *testing.T) {
 		p := start(t, profiler.Config{Plugins: []profiler.Plugin{tp}})
 		synctest.Wait()
 
-		ctx, workflow := p.Workflow("orders").Begin(t.Context(), "m1")
-		_, first := p.Service("check").Begin(ctx, "")
+		ctx, workflow, _ := p.Workflow("orders").Begin(t.Context(), "m1")
+		_, first, _ := p.Service("check").Begin(ctx, "")
 		first.End(nil)
 
-		_, second := p.Service("pack").Begin(ctx, "")
+		_, second, _ := p.Service("pack").Begin(ctx, "")
 		first.End(nil)
 		second.End(new(errClosed))
 		workflow.End(nil)
@@ -419,7 +419,7 @@ func TestAfterRun(t *testing.T) {
 	}
 
 	flow, check := p.Workflow("orders"), p.Service("check")
-	ctx, span := flow.Begin(t.Context(), "m1") // before Run: heard later
+	ctx, span, _ := flow.Begin(t.Context(), "m1") // before Run: heard later
 	stopped, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := p.Run(stopped); err != nil {

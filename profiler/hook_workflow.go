@@ -13,13 +13,37 @@ import (
 // that a previous master left unfinished, or that only other workflows have completed, is accepted. A plugin can
 // declare further messages done, with a method Completed(workflow, id string) bool, or else Seen(id string) bool.
 //
-// For a refused message, Do returns a [DuplicateError], and Begin returns a context that is cancelled with
-// this error; see [Duplicate]. A message counts as being processed while a fenced step of its failed attempt runs.
+// For a refused message, Do and Begin return a [DuplicateError]. A message counts as being processed while a fenced
+// step of its failed attempt runs. If the profiler lacks the plugin failover, the workflow refuses every message.
 // The cluster remembers a completed message for seven days, as far as its memory allows; see [Remember].
 //
 // On a step that is no workflow, Once only logs a warning. To skip a step that has succeeded, use [Effect].
 // [Step.Deliver] skips a done message without this option.
-func Once() StepOption { return func(s *Step) { s.once = true } }
+func Once() StepOption { return func(s *Step) { s.repetition = duplicate } }
+
+// Again makes a workflow process a message again that it has completed. It is for a program that repeats an id on
+// purpose, such as a nightly job with one id, or a consumer whose id is a customer's number. A message that its source
+// delivers twice is then published twice, so prefer [Once] and an id for each piece of work.
+//
+// A workflow needs one of these two options to publish. Without either, its first producer is refused, and the message
+// fails. A workflow that has only services needs none, and neither does [Step.Deliver].
+func Again() StepOption { return func(s *Step) { s.repetition = newWork } }
+
+// repetition says what a repeated id means to a workflow.
+type repetition uint8
+
+const (
+	undeclared repetition = iota
+	duplicate             // Once
+	newWork               // Again
+)
+
+// undeclaredError returns the error for a workflow that has tried to publish without Once or Again.
+func undeclaredError(workflow string) error {
+	return fmt.Errorf("the workflow %.64q does not declare what a repeated id means; add profiler.Once() if an id "+
+		"that is done must not be published again, or profiler.Again() if the program repeats ids on purpose "+
+		"(for weave, add the word once or again)", workflow)
+}
 
 // Duplicate returns the reason if Begin refused a message because it is a duplicate, and otherwise nil. ctx
 // is the context that Begin returned.
@@ -58,6 +82,9 @@ func (s *Step) enterMessage(ctx context.Context, id string, payload []byte) (con
 	switch {
 	case s.fenced && !p.hasLedger():
 		return ctx, Span{}, errFenceWithoutLedger
+	case s.refusesDuplicates() && !p.hasLedger():
+		return ctx, Span{}, fmt.Errorf("profiler: the workflow %.64q has Once, but cannot recognise a duplicate: %w, "+
+			"or in a test with package profilertest", s.name, errNoLedger)
 	case s.refusesDuplicates() && s.isDoneForPlugin(id):
 		return ctx, Span{}, &DuplicateError{ID: id, Done: true}
 	}
@@ -71,9 +98,9 @@ func (s *Step) enterMessage(ctx context.Context, id string, payload []byte) (con
 		m.record.open.Add(1)
 	}
 
-	inner, sp, err := s.open(ctx, m)
-	if err != nil || m.record == nil {
-		return inner, sp, err
+	inner, sp := s.open(ctx, m)
+	if m.record == nil {
+		return inner, sp, nil
 	}
 
 	sp.run.entry = entry{record: m.record, endsMessage: true}
@@ -85,7 +112,7 @@ func (s *Step) enterMessage(ctx context.Context, id string, payload []byte) (con
 }
 
 // refusesDuplicates reports whether the option Once applies to s.
-func (s *Step) refusesDuplicates() bool { return s.once && s.kind == Workflow }
+func (s *Step) refusesDuplicates() bool { return s.repetition == duplicate && s.kind == Workflow }
 
 // isDoneForPlugin reports whether a plugin without a ledger says that the workflow has completed the message.
 func (s *Step) isDoneForPlugin(id string) bool {

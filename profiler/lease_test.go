@@ -23,7 +23,7 @@ func ExampleLease() {
 // A process that was frozen gets to its next check before any timer has fired.
 func TestExpiredLeaseIsADeadline(t *testing.T) {
 	showRule(t, "of a fenced step", func(r *rig) {
-		ctx, _ := r.p.Producer("send", profiler.Fence()).Begin(r.Context(), "m-1")
+		ctx, _, _ := r.p.Producer("send", profiler.Fence()).Begin(r.Context(), "m-1")
 		r.store.isStalled = true
 		if end, ok := ctx.Deadline(); !ok || end.IsZero() || end.After(time.Now()) {
 			r.Errorf("Deadline = %v, %t, want a time that has come", end, ok)

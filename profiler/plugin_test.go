@@ -251,8 +251,8 @@ func TestDrop(t *testing.T) {
 	flow, check := p.Workflow("orders"), p.Service("check")
 	var ends []func()
 	for i := range 1000 {
-		ctx, span := flow.Begin(t.Context(), fmt.Sprint("m", i))
-		_, step := check.Begin(ctx, "")
+		ctx, span, _ := flow.Begin(t.Context(), fmt.Sprint("m", i))
+		_, step, _ := check.Begin(ctx, "")
 		ends = append(ends, func() { step.End(nil); span.End(nil) })
 	}
 
@@ -303,7 +303,7 @@ func TestUntold(t *testing.T) {
 		for range 100 { // all in m1's shard
 			_ = check.Do(t.Context(), "m1", work(nil))
 		}
-		ctx, span := p.Workflow("orders").Begin(t.Context(), "m1")
+		ctx, span, _ := p.Workflow("orders").Begin(t.Context(), "m1")
 		running, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- p.Run(running) }()
@@ -440,7 +440,7 @@ func TestFlushInterval(t *testing.T) {
 		tp := new(tape)
 		p := start(t, profiler.Config{Plugins: []profiler.Plugin{tp}, Flush: 5 * time.Millisecond})
 		synctest.Wait()
-		_, span := p.Workflow("orders").Begin(t.Context(), "m1")
+		_, span, _ := p.Workflow("orders").Begin(t.Context(), "m1")
 		time.Sleep(4 * time.Millisecond)
 		synctest.Wait()
 		wantLines(t, tp)

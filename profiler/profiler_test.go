@@ -137,28 +137,28 @@ func TestMessage(t *testing.T) {
 		}, []string{"m1 1/0 1 outer started", "m1 2/1 1 inner completed", "m1 1/0 1 outer completed"}},
 
 		{"without a context the id finds the message", func(p *profiler.Profiler) {
-			_, span := p.Workflow("orders").Begin(context.Background(), "m1")
+			_, span, _ := p.Workflow("orders").Begin(context.Background(), "m1")
 			_ = p.Service("check").Do(context.Background(), "m1", work(nil))
 			span.End(nil)
 		}, []string{"m1 1/0 1 orders started", "m1 2/1 1 check completed", "m1 1/0 1 orders completed"}},
 
 		{"outside of any workflow", func(p *profiler.Profiler) {
-			_, span := p.Channel("main").Begin(context.Background(), "")
+			_, span, _ := p.Channel("main").Begin(context.Background(), "")
 			span.End(nil)
 			_ = p.Consumer("in").Do(context.Background(), "m1", work(errors.New("gone")))
 		}, []string{"0/0 1 main completed", "m1 0/0 1 in failed gone"}},
 
 		{"late steps are ignored", func(p *profiler.Profiler) {
 			check := p.Service("check")
-			ctx, span := p.Workflow("orders").Begin(context.Background(), "m1")
-			_, slow := check.Begin(ctx, "")
+			ctx, span, _ := p.Workflow("orders").Begin(context.Background(), "m1")
+			_, slow, _ := check.Begin(ctx, "")
 			span.End(nil)
 			slow.End(nil)
 			_ = check.Do(ctx, "", work(nil))
 		}, []string{"m1 1/0 1 orders started", "m1 2/1 1 check started", "m1 1/0 1 orders completed"}},
 
 		{"payloads are not kept unless asked for", func(p *profiler.Profiler) {
-			_, span := p.Workflow("orders").BeginPayload(context.Background(), "m1", []byte("body"))
+			_, span, _ := p.Workflow("orders").BeginPayload(context.Background(), "m1", []byte("body"))
 			span.End(nil)
 		}, []string{"m1 1/0 1 orders completed"}},
 	} {

@@ -19,7 +19,7 @@ func TestEventIs64Bytes(t *testing.T) {
 func TestNoAllocations(t *testing.T) {
 	p := start(t, profiler.Config{Plugins: []profiler.Plugin{observer(func([]profiler.Event) {})}, Overflow: profiler.Block})
 	flush(t, p)
-	ctx, span := p.Workflow("orders").Begin(context.Background(), "m1")
+	ctx, span, _ := p.Workflow("orders").Begin(context.Background(), "m1")
 	defer span.End(nil)
 	check := p.Service("check")
 	nothing := work(nil)
@@ -65,7 +65,7 @@ func TestDisabled(t *testing.T) {
 			}
 		}
 
-		_, span := s.BeginPayload(t.Context(), "m1", nil)
+		_, span, _ := s.BeginPayload(t.Context(), "m1", nil)
 		span.End(nil)
 	}
 

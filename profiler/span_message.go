@@ -72,25 +72,20 @@ func (m *message) admitProducer() bool {
 }
 
 // open reports to the plugins that s begins m, and lists m, so that other steps find it by its id. It returns the
-// message's context. Without a ledger, open also checks for the duplicates of Once, and limits the list.
-func (s *Step) open(ctx context.Context, m *message) (context.Context, Span, error) {
+// message's context. Without a ledger, open also limits the list.
+func (s *Step) open(ctx context.Context, m *message) (context.Context, Span) {
 	p := s.profiler
 	sh := p.shard(m.id)
 	sh.lock()
 
 	isRepeated := sh.open[m.id] != nil
-	if isRepeated && m.record == nil && s.refusesDuplicates() {
-		sh.mu.Unlock()
-		return ctx, Span{}, &DuplicateError{ID: m.id}
-	}
-
 	s.initMessage(ctx, sh, m)
 	if m.record == nil && p.open.Load() >= int64(p.cfg.Open) {
 		m.ended = true
 		m.mute = true
 		sh.unreported++
 		sh.mu.Unlock()
-		return &m.scope, Span{}, nil
+		return &m.scope, Span{}
 	}
 
 	if isRepeated {
@@ -99,7 +94,7 @@ func (s *Step) open(ctx context.Context, m *message) (context.Context, Span, err
 	if !isRepeated || (m.record != nil && m.record.err == nil) {
 		sh.open[m.id] = m
 	}
-	return &m.scope, m.start(), nil
+	return &m.scope, m.start()
 }
 
 // openApart is like open, but does not list m. It is for a delivery, whose steps find it only in their context.

@@ -87,11 +87,11 @@ func TestEndTwiceForWantOfRoom(t *testing.T) {
 		}
 
 		flow, check := p.Workflow("orders"), p.Service("check")
-		ctx, _ := flow.Begin(context.Background(), "m")
+		ctx, _, _ := flow.Begin(context.Background(), "m")
 		for range 2 * minBuffer {
-			_, _ = check.Begin(ctx, "")
+			_, _, _ = check.Begin(ctx, "")
 		}
-		_, span := check.Begin(ctx, "") // its start is not told: nobody listens yet
+		_, span, _ := check.Begin(ctx, "") // its start is not told: nobody listens yet
 		p.state.Store(running)
 		for range 2 {
 			go span.End(nil)
@@ -100,7 +100,7 @@ func TestEndTwiceForWantOfRoom(t *testing.T) {
 		synctest.Wait()
 		p.shard("m").swapBuffers(false)
 		synctest.Wait()
-		_, next := check.Begin(ctx, "")
+		_, next, _ := check.Begin(ctx, "")
 		next.End(nil)
 		if n := len(p.shard("m").swapBuffers(true)); n != 2 {
 			t.Errorf("%d events, want 2", n)

@@ -119,7 +119,7 @@ func TestDevListsRunsAndMessagesInFlight(t *testing.T) {
 	// The run o-17 is in flight. So is the message m, whose producer has passed the publish fence, and is in doubt.
 	shop.expect(0, "", "messages", "start", "orders", "o-17")
 	wantAccepted(t, dashboard, http.MethodPost, "v1/steps", `[
-		{"id":"m","kind":"workflow","step":"w","phase":"started"},
+		{"id":"m","kind":"workflow","step":"w","phase":"started","once":false},
 		{"id":"m","kind":"producer","step":"p","phase":"started","fence":true}]`)
 
 	wantAccepted(t, dashboard, http.MethodGet, "v1/messages", "")

@@ -27,7 +27,7 @@ func runShop() {
 	invoices := flow.Define("invoices", func(context.Context, int) (int, error) { return 0, nil })
 	go func() { log.Fatal(flow.Run(ctx, invoices)) }()
 
-	audit := p.Workflow("audit", profiler.Fence())
+	audit := p.Workflow("audit", profiler.Fence(), profiler.Again())
 	for _, id := range []string{"1", "2"} {
 		err = errors.Join(err, invoices.Start(ctx, "i-"+id, 0))
 		_, runErr := invoices.Wait(ctx, "i-"+id)

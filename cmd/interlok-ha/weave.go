@@ -26,7 +26,10 @@ that the program reports the steps of its workflows. They go into methods that
 implement an interface called Workflow, Service or Producer, into methods called
 OnMessage, DoService or Produce, and into functions marked with
 
-  //profiler:step NAME [workflow|service|producer|consumer|channel] [fence]
+  //profiler:step NAME [workflow|service|producer|consumer|channel] [WORD]
+
+A workflow that publishes needs the WORD once, which refuses an id that is done,
+or again, if the program repeats ids on purpose.
 
 The program's module has to require that of interlok-ha, and each workflow and
 producer has to return an error. Source files and line numbers stay as they are.
@@ -34,7 +37,7 @@ go test does not run vet on such code.
 
 The program reports to the instance that runs it as its COMMAND, and runs as if
 it had no hooks without one. In a workflow, a producer begins only when its
-start is committed. Outside a workflow it runs at once. With the word fence, it
+start is committed. Outside a workflow it runs at once. With the WORD fence, it
 has the option profiler.Fence, and is then a message of its own.`,
 		Example: `  interlok-ha weave go build -o my-service ./cmd/my-service
   interlok-ha weave --show go test ./...`,

@@ -97,7 +97,8 @@ def pack(db):
 def send(db, carrier, id, parcel):
     """Send a parcel, and return whether the carrier has confirmed it."""
     # (3) Once this returns, the next master knows that the parcel may have been sent.
-    report(step(id, "workflow", "orders", "started"), step(id, "producer", "send", "started"))
+    # The outbox has no parcel that is done, and a repeated id is another try, so once is false.
+    report(step(id, "workflow", "orders", "started", once=False), step(id, "producer", "send", "started"))
     try:
         # (4) The carrier ignores a request that repeats a key.
         request = urllib.request.Request(carrier, parcel.encode(), {"Idempotency-Key": id})

@@ -49,19 +49,25 @@ step() {
 	printf '{"id":"%s","kind":"%s","step":"%s","phase":"%s"%s}' "$1" "$2" "$3" "$4" "${5:-}"
 }
 
-# done_before ID succeeds if this master or an earlier one has finished the order.
-done_before() {
-	call "/v1/cache/FAILOVER_CACHE/$1" 2>/dev/null | grep -q '"state":"done"'
+# begin ID starts the workflow, and fails if this master or an earlier one has finished
+# the order. "once" makes the cluster refuse such an order.
+begin() {
+	said=$(call /v1/steps --retry 10 --retry-delay 1 -H 'Content-Type: application/json' \
+		--data-binary "$(step "$1" workflow orders started ',"once":true')" 2>&1) && return
+	case $said in
+	*'"state":"done"'*) return 1 ;;
+	esac
+	echo "not taken: $said" >&2
+	exit 1
 }
 
 work() {
 	id=$1
 	file=$inbox/$id
-	if done_before "$id"; then
+	if ! begin "$id"; then
 		rm "$file"
 		return
 	fi
-	report "$(step "$id" workflow orders started)"
 	if ! [ -s "$file" ]; then
 		report "[$(step "$id" service validate failed ',"error":"the order is empty"'),$(step "$id" workflow orders failed)]"
 		mv "$file" "$inbox/.bad-$id"

@@ -37,6 +37,7 @@ const (
 	ProblemVoters           = "voters"
 	ProblemInFlight         = "in-flight"
 	ProblemSource           = "source"
+	ProblemUndeclared       = "undeclared"
 	ProblemWorkflow         = "workflow"
 	ProblemProducerWaits    = "producer-waits"
 	ProblemCertificate      = "certificate"
@@ -354,6 +355,14 @@ var problemTable = []ProblemEntry{
 			"the master is cut off from the broker, run `interlok-ha switchover`. If several NATS servers share a " +
 			"host name, set `nats.PingInterval`, so that the client leaves a dead server sooner.",
 		Manual: "messages.md#a-source-that-cannot-be-read",
+	},
+	{
+		Code: ProblemUndeclared,
+		Meaning: "A workflow has a producer, but does not declare what a repeated id means. So its producers are " +
+			"refused, and its messages fail. Only the master reports this problem.",
+		Remedy: "Add `profiler.Once()` or `profiler.Again()` to the workflow, or over HTTP the field `once`. The " +
+			"problem ends when the workflow begins with its declaration, or with `interlok-ha acknowledge`.",
+		Manual: "reference/hooks.md#begin-once",
 	},
 	{
 		Code: ProblemWorkflow,

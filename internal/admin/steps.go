@@ -47,9 +47,10 @@ type Step struct {
 	// the shipment's id when you report the producer's start. The order's cache entry then lists that id in its field
 	// "parcels". With Fence, the shipment also gets its own cache entry.
 	Parcel string `json:"parcel,omitempty"`
-	// Once rejects duplicate messages. If it is set, starting a workflow fails with an error of the kind "duplicate"
-	// when this instance is still processing the message, or when the message has already been processed.
-	Once bool `json:"once,omitempty"`
+	// Once declares at the start of a workflow what a repeated id means. Without it, the workflow's producers are
+	// refused. If it is true, the start fails with an error of the kind "duplicate" when the message is being processed
+	// or is done. Write false only if the program repeats ids on purpose, because a done message then runs again.
+	Once *bool `json:"once,omitempty"`
 	// Payload is the content of the message. It can be sent with the start of a workflow, and is stored
 	// if failover.profiler.payload is set.
 	Payload string `json:"payload,omitempty"`
@@ -68,6 +69,9 @@ type Step struct {
 	// nothing. It is set from the request's header.
 	IsQueued bool `json:"-"`
 }
+
+// RefusesDuplicates reports whether Once is true.
+func (s *Step) RefusesDuplicates() bool { return s.Once != nil && *s.Once }
 
 // RawPayload returns the payload without encoding, or nil if there is none.
 func (s Step) RawPayload() ([]byte, error) {

@@ -242,9 +242,9 @@ func TestSlotWithoutAnOpenStepIsAProblem(t *testing.T) {
 func TestFencedStepOfTheHooksIsNamedAndCanTimeOut(t *testing.T) {
 	a, _ := pair(t, nil)
 	p := a.cfg.Profiler
-	ctx, workflow := p.Workflow("orders").Begin(t.Context(), "o-1")
+	ctx, workflow, _ := p.Workflow("orders").Begin(t.Context(), "o-1")
 	defer workflow.End(nil)
-	ctx, step := p.Producer("publish", profiler.Fence(), profiler.Timeout(time.Hour)).Begin(ctx, "o-1")
+	ctx, step, _ := p.Producer("publish", profiler.Fence(), profiler.Timeout(time.Hour)).Begin(ctx, "o-1")
 	defer step.End(nil)
 	if _, ok := ctx.Deadline(); !ok || ctx.Err() != nil {
 		t.Errorf("the step has no deadline, or has ended: %v", context.Cause(ctx))

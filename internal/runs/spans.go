@@ -47,7 +47,7 @@ func (s *spans) begin(ctx context.Context, kind profiler.Kind, name, key string)
 		s.steps[n] = s.profiler.Step(kind, escape.Text(n.name, ""), profiler.Stored())
 	}
 
-	ctx, sp := s.steps[n].Begin(ctx, key)
+	ctx, sp, _ := s.steps[n].Begin(ctx, key) // A step with Stored is never refused.
 	return span{ctx: ctx, Span: sp}
 }
 

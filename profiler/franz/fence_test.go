@@ -90,7 +90,7 @@ func (o *outage) produce(ctx context.Context, records ...*kgo.Record) call {
 	done := make(chan error, 1)
 	id := string(records[0].Value)
 	go func() {
-		ctx, span := o.p.Workflow("w").Begin(ctx, id)
+		ctx, span, _ := o.p.Workflow("w", profiler.Again()).Begin(ctx, id)
 		defer span.End(nil)
 		done <- Produce(ctx, o.p.Producer("publish", profiler.Fence()), o.cl, records...)
 	}()

@@ -90,12 +90,10 @@ func (h *hook) OnProduceRecordBuffered(r *kgo.Record) {
 	pending := &pendingRecord{record: r, original: r.Context, topic: r.Topic}
 	pending.send = delivery.BeginSend(pending.original, h.flushManualClients)
 	ctx := context.WithValue(pending.original, pendingRecordKey{}, pending)
-	r.Context, pending.span = h.step.Begin(delivery.WithoutProducerCheck(ctx), "")
+	r.Context, pending.span, pending.refusal = h.step.Begin(delivery.WithoutProducerCheck(ctx), "")
 
-	// If only the step's context has ended, the cluster has refused the step. The client looks only at the context of a
-	// batch's first record, but it rejects every record without a topic.
-	if r.Context.Err() != nil && pending.original.Err() == nil {
-		pending.refusal = context.Cause(r.Context)
+	// The client looks only at the context of a batch's first record, but it rejects every record without a topic.
+	if pending.refusal != nil {
 		r.Topic = ""
 		slog.Warn("franz: a record is refused", "step", h.step.Name(), "topic", pending.topic, "error", pending.refusal)
 	}

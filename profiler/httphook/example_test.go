@@ -19,7 +19,7 @@ func ExampleTransport() {
 	}
 	client := http.Client{Transport: httphook.Transport(p.Producer("ship"), nil)}
 
-	err = p.Workflow("orders").Do(ctx, "o-17", func(ctx context.Context) error {
+	err = p.Workflow("orders", profiler.Once()).Do(ctx, "o-17", func(ctx context.Context) error {
 		parcel := strings.NewReader("cheese")
 		request, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://carrier.example/parcels", parcel)
 		if err != nil {

@@ -27,7 +27,7 @@ func TestSlaveShowsTheSlowStepOnTopAndNamesAsText(t *testing.T) {
 		return admin.Step{ID: "o-1", Kind: kind, Step: step, Phase: admin.StepCompleted, TookUs: &us}
 	}
 	_, err := adminclient.New(c.Socket("a")).Report(t.Context(), 0,
-		admin.Step{ID: "o-1", Kind: admin.StepWorkflow, Step: workflow, Phase: admin.StepStarted},
+		admin.Step{ID: "o-1", Kind: admin.StepWorkflow, Step: workflow, Phase: admin.StepStarted, Once: new(false)},
 		end(admin.StepService, markup, 600),
 		end(admin.StepService, "com.example.shop.warehouse.ReserveStockInTheNearestWarehouseService", 40_000),
 		end(admin.StepProducer, "ship", 150_000),

@@ -19,7 +19,7 @@ func TestRepeats(t *testing.T) {
 	c := lab.New(t, withAPI(t, "failover.delay=200", "failover.retries=15")...)
 	a := c.Run(lab.Run{Name: "a"})
 	a.WaitState(admin.StateMaster, soon)
-	const attempt = `{"id":"ID","kind":"workflow","step":"orders","phase":"started"},
+	const attempt = `{"id":"ID","kind":"workflow","step":"orders","phase":"started","once":false},
 		{"id":"ID","kind":"producer","step":"ship","phase":"PHASE"},
 		{"id":"ID","kind":"workflow","step":"orders","phase":"PHASE"}`
 	for _, words := range []string{"o-1 completed", "o-2 failed", "o-2 completed", "o-3 failed"} {

@@ -29,7 +29,7 @@ func (r reporter) post(steps ...admin.Step) {
 
 func order(id, phase string) admin.Step {
 	isEnd := phase != admin.StepStarted
-	return admin.Step{ID: id, Kind: admin.StepWorkflow, Step: "orders", Phase: phase, Commit: isEnd}
+	return admin.Step{ID: id, Kind: admin.StepWorkflow, Step: "orders", Phase: phase, Commit: isEnd, Once: new(false)}
 }
 
 func producer(id, name, phase string) admin.Step {
@@ -56,7 +56,7 @@ func (r reporter) leave(prefix string) {
 	r.post(parcel)
 
 	once := order(prefix+"done", admin.StepStarted)
-	once.Once = true
+	once.Once = new(true)
 	r.post(once, order(once.ID, admin.StepCompleted))
 }
 
@@ -89,7 +89,7 @@ func (r reporter) goOn(prefix string) {
 		"shipped 1 finish [ship] [] [ship-digest] []")
 
 	once := order(prefix+"done", admin.StepStarted)
-	once.Once = true
+	once.Once = new(true)
 	if _, err := r.client.Report(r.t.Context(), time.Minute, once); admin.KindOf(err) != admin.KindDuplicate {
 		r.t.Errorf("the start of %s gives the error %v, want a duplicate", once.ID, err)
 	}

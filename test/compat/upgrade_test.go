@@ -31,7 +31,7 @@ func TestMixedClusterCommitsUnderEitherMaster(t *testing.T) {
 		f.do(name, "cache", "put", fmt.Sprint("key-", round), "value")
 		id := fmt.Sprint("o-", round)
 		_, err := adminclient.New(f.Socket(name)).Report(t.Context(), time.Minute,
-			admin.Step{ID: id, Kind: "workflow", Step: "orders", Phase: "started"},
+			admin.Step{ID: id, Kind: "workflow", Step: "orders", Phase: "started", Once: new(false)},
 			admin.Step{ID: id, Kind: "producer", Step: "ship", Phase: "started", Fence: true})
 		if err != nil {
 			t.Fatalf("a fence under the master %s: %v", name, err)

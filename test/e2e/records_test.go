@@ -26,7 +26,7 @@ func (s story) begin(
 	ctx context.Context, kind profiler.Kind, name, id string, options ...profiler.StepOption,
 ) (context.Context, func(error)) {
 	s.t.Helper()
-	ctx, span := s.profiler.Step(kind, name, options...).Begin(ctx, s.prefix+id)
+	ctx, span, _ := s.profiler.Step(kind, name, options...).Begin(ctx, s.prefix+id)
 	if refused := context.Cause(ctx); refused != nil {
 		s.t.Fatal(refused)
 	}

@@ -174,7 +174,7 @@ func TestStepsBody(t *testing.T) {
 		i := strings.LastIndexByte(text, '\n')
 		return text[i+1:], text[:i]
 	}
-	const begun = `{"id":"m-1","kind":"workflow","step":"orders","phase":"started"}`
+	const begun = `{"id":"m-1","kind":"workflow","step":"orders","phase":"started","once":false}`
 	for _, tt := range []struct{ body, code, says string }{
 		{begun, "200", `{"taken":1,"late":0}`},
 		{`[` + begun + `,{"id":"m-1","kind":"service","step":"validate","phase":"done"}]`, "400", `steps[1]: phase is \"done\"`},

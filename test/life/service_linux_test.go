@@ -211,7 +211,7 @@ func (w *worker) useRegister(ctx context.Context) {
 // lags, and a finished message that begins again is a new one, of whose earlier publish no master has to know.
 func (w *worker) send(ctx context.Context, id string) {
 	own := w.own
-	workflow := admin.Step{ID: id, Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted}
+	workflow := admin.Step{ID: id, Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted, Once: new(false)}
 	producer := admin.Step{ID: id, Kind: admin.StepProducer, Step: "publish", Phase: admin.StepStarted, Fence: true}
 	switch sent, known := own.LoadOrStore(id, false); {
 	case !known:

@@ -27,7 +27,7 @@ func TestUnreachableMasterHandsOver(t *testing.T) {
 		orders++
 		id := fmt.Sprint("o-", orders)
 		_, err := adminclient.New(c.Socket(i.Name)).Report(t.Context(), time.Second,
-			admin.Step{ID: id, Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted},
+			admin.Step{ID: id, Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted, Once: new(false)},
 			admin.Step{ID: id, Kind: admin.StepProducer, Step: "publish", Phase: admin.StepStarted, Fence: true})
 		return err == nil
 	}

@@ -127,6 +127,7 @@ func (m *master) report(id, kind, step, phase string) {
 // reportStep sends a step, and waits until the cache has it.
 func (m *master) reportStep(st admin.Step) {
 	m.t.Helper()
+	st.Once = new(st.RefusesDuplicates())
 	_, err := m.steps.Report(m.t.Context(), []admin.Step{st})
 	m.must(err)
 

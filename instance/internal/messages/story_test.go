@@ -179,7 +179,7 @@ func TestShowSaysThatTheStoryWasDropped(t *testing.T) {
 
 func TestCancelledMessageAsksForNoDelivery(t *testing.T) {
 	m := newMaster(t)
-	orders := m.profiler.Workflow("orders")
+	orders := m.profiler.Workflow("orders", profiler.Again())
 	cancel := func(id string) {
 		_, err := m.Cancel(t.Context(), admin.MessageRef{ID: id})
 		m.must(err)

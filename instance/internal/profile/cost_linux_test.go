@@ -60,9 +60,9 @@ func cpuTime(b *testing.B) time.Duration {
 func send(b *testing.B, p *profiler.Profiler, first, n int) {
 	orders, steps := p.Workflow("orders"), []*profiler.Step{p.Service("check"), p.Service("pack"), p.Producer("ship")}
 	for i := range n {
-		ctx, order := orders.Begin(b.Context(), "order-"+strconv.Itoa(first+i))
+		ctx, order, _ := orders.Begin(b.Context(), "order-"+strconv.Itoa(first+i))
 		for _, s := range steps {
-			_, span := s.Begin(ctx, "")
+			_, span, _ := s.Begin(ctx, "")
 			span.End(nil)
 		}
 		order.End(nil)

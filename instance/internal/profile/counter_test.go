@@ -81,15 +81,15 @@ func (r *rig) expect(want ...string) {
 }
 
 func timed(ctx context.Context, s *profiler.Step, us time.Duration, err error) {
-	_, span := s.Begin(ctx, "")
+	_, span, _ := s.Begin(ctx, "")
 	span.EndAfter(us*time.Microsecond, err)
 }
 
 func TestEachWorkflowHasItsOwnRowsWithTheSlowestFirst(t *testing.T) {
 	r := newRig(t)
 	lookup := r.Service("lookup")
-	quote, quoting := r.Workflow("quotes").Begin(t.Context(), "m")
-	order, ordering := r.Workflow("orders").Begin(t.Context(), "m") // one message is in both
+	quote, quoting, _ := r.Workflow("quotes").Begin(t.Context(), "m")
+	order, ordering, _ := r.Workflow("orders").Begin(t.Context(), "m") // one message is in both
 	timed(quote, lookup, 5, nil)
 	timed(order, lookup, 10, nil)
 	quoting.EndAfter(10*time.Microsecond, nil)
@@ -112,8 +112,8 @@ func TestStepsAreOpenUntilTheyOrTheirMessagesEnd(t *testing.T) {
 	r := newRig(t)
 	var orders, ships []profiler.Span
 	for i := range 100 {
-		ctx, order := r.Workflow("orders").Begin(t.Context(), strconv.Itoa(i))
-		_, ship := r.Producer("ship").Begin(ctx, "")
+		ctx, order, _ := r.Workflow("orders").Begin(t.Context(), strconv.Itoa(i))
+		_, ship, _ := r.Producer("ship").Begin(ctx, "")
 		orders, ships = append(orders, order), append(ships, ship)
 	}
 	r.expect("orders/ workflow 0 0 100 0 ~", "orders/ship producer 0 0 100 0 ~")
@@ -131,8 +131,8 @@ func TestStepsAreOpenUntilTheyOrTheirMessagesEnd(t *testing.T) {
 
 func TestTwoWorkflowsThatDeliverOneIDAtOnceKeepTheirOwnSteps(t *testing.T) {
 	r := newRig(t)
-	inOrders, order := r.Workflow("orders", profiler.Stored()).Begin(ledger.Apart, "o-1")
-	inBilling, bill := r.Workflow("billing", profiler.Stored()).Begin(ledger.Apart, "o-1")
+	inOrders, order, _ := r.Workflow("orders", profiler.Stored()).Begin(ledger.Apart, "o-1")
+	inBilling, bill, _ := r.Workflow("billing", profiler.Stored()).Begin(ledger.Apart, "o-1")
 	r.expect("billing/ workflow 0 0 1 0 ~", "orders/ workflow 0 0 1 0 ~")
 	timed(inOrders, r.Producer("ship"), 10, nil)
 	order.EndAfter(20*time.Microsecond, nil)
@@ -158,7 +158,7 @@ func TestPercentilesCoverOnlyTheLastTimes(t *testing.T) {
 func TestNamesBeyondTheLimitShareARow(t *testing.T) {
 	r := newRig(t)
 	for i := range 2 * maxPlaces {
-		ctx, span := r.Workflow("w"+strconv.Itoa(i/maxPlaces*i)).Begin(t.Context(), "m")
+		ctx, span, _ := r.Workflow("w"+strconv.Itoa(i/maxPlaces*i)).Begin(t.Context(), "m")
 		timed(ctx, r.Service(strconv.Itoa(i)), 1, nil)
 		span.EndAfter(time.Microsecond, nil)
 	}
@@ -177,7 +177,7 @@ func TestNamesBeyondTheLimitShareARow(t *testing.T) {
 func TestMessagesWhoseEndsWereLostAreForgotten(t *testing.T) {
 	r := newRig(t)
 	orders := r.Workflow("orders")
-	_, running := orders.Begin(t.Context(), "running")
+	_, running, _ := orders.Begin(t.Context(), "running")
 	r.counter.Observe([]profiler.Event{{ID: "over", Step: orders, Order: 1, Phase: profiler.Started}})
 	r.expect("orders/ workflow 0 0 2 0 ~")
 	r.counter.Observe([]profiler.Event{{ID: "running", Step: orders, Order: 1, Phase: profiler.Started}})
@@ -191,7 +191,7 @@ func TestOpenDeliveriesOutlastTheLossOfOtherEvents(t *testing.T) {
 	r := newRig(t)
 	orders := r.Workflow("orders", profiler.Stored())
 	r.delivering = []string{"o-1", codec.SecondKey("orders", "o-2")}
-	ctx, _ := orders.Begin(ledger.Apart, "o-1")
+	ctx, _, _ := orders.Begin(ledger.Apart, "o-1")
 	orders.Begin(ledger.Apart, "o-2")
 	orders.Begin(ledger.Apart, "over")
 	r.expect("orders/ workflow 0 0 3 0 ~")
@@ -207,7 +207,7 @@ func TestShareCountsTheTimeOfOpenRuns(t *testing.T) {
 		files := r.Workflow("files")
 		timed(t.Context(), files, 1, nil)
 
-		ctx, _ := files.Begin(t.Context(), "long.csv")
+		ctx, _, _ := files.Begin(t.Context(), "long.csv")
 		time.Sleep(4 * time.Second)
 		timed(ctx, r.Producer("send"), 3_000_000, nil)
 

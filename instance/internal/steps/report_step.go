@@ -212,8 +212,10 @@ func refusalOf(id string, state ledger.AnswerState) error {
 		return nil
 	case ledger.Cancelled:
 		return cancelledError(id)
+	case ledger.Undeclared:
+		return undeclaredError("do not publish")
 	}
 	return apierror.New(admin.KindFull,
-		"cannot record another step, because this message has too many steps; do not publish",
-		"report the end of its steps, or make it several messages")
+		"the record of this message has no room for a producer with a further name; do not publish",
+		"use fewer names, or make it several messages")
 }

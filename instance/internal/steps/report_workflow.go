@@ -80,6 +80,7 @@ func (t *Tracker) beginOf(st *admin.Step) (call.BeginReport, error) {
 		Instance:   st.Instance,
 		Message:    st.ID,
 		Stamp:      st.Stamp,
+		Undeclared: st.Once == nil && !t.cfg.OnlyPlugins,
 		Redelivers: st.Repeats,
 		Payload:    payload,
 	}
@@ -88,8 +89,8 @@ func (t *Tracker) beginOf(st *admin.Step) (call.BeginReport, error) {
 	switch {
 	case m == nil:
 		begin.Delivery = t.nextNumber()
-		begin.Once = st.Once
-	case st.Once && !m.repeatable:
+		begin.Once = st.RefusesDuplicates()
+	case st.RefusesDuplicates() && !m.repeatable:
 		return begin, inFlightError(st)
 	default:
 		begin.Delivery = m.number
@@ -121,6 +122,10 @@ func (t *Tracker) endWorkflow(st *admin.Step, isAwaited bool) (*commit, error) {
 
 	delete(t.open, st.ID)
 	answer, err := t.session.Apply(new(endOf(st, m.number, m.began)))
+	if answer.State == ledger.Undeclared {
+		t.cfg.Ledger.ForgoCommit(&answer)
+		return nil, undeclaredError("the message has failed")
+	}
 	if err != nil || (!answer.NeedsCommit() && !st.Commit) {
 		return nil, err
 	}
@@ -139,8 +144,8 @@ func (t *Tracker) endWorkflow(st *admin.Step, isAwaited bool) (*commit, error) {
 }
 
 func inFlightError(st *admin.Step) error {
-	hint := "do not process it now; if the worker that had it has died, report the start again without once"
-	if !st.Once {
+	hint := `do not process it now; if the worker that had it has died, report the start again with "once":false`
+	if !st.RefusesDuplicates() {
 		hint = "a Go program has it; wait for its end, or use another id"
 	}
 
@@ -154,6 +159,13 @@ func doneError(id string) error {
 
 func duplicateError(err error, state, hint string) error {
 	return &admin.Error{Kind: admin.KindDuplicate, State: state, Detail: err.Error(), Mend: hint, Err: err}
+}
+
+func undeclaredError(consequence string) error {
+	return apierror.New(admin.KindRefused,
+		"the workflow does not declare what a repeated id means; "+consequence,
+		`start the workflow with "once":true if an id that is done must not be published again, `+
+			`or with "once":false if the program repeats ids on purpose`)
 }
 
 func cancelledError(id string) error {

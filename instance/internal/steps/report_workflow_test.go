@@ -99,3 +99,34 @@ func TestCancelledMessageBeginsAgainOnlyAfterItsEnd(t *testing.T) {
 		r.wantRecord("m1", "active 2: p=completed")
 	})
 }
+
+func TestWorkflowWithoutTheFieldOnceMayNotPublish(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.refused(admin.KindRefused, "does not declare", "m1 workflow w started undeclared", "m1 producer p started")
+		r.refused(admin.KindRefused, "the message has failed", "m1 workflow w completed")
+		r.wantRecord("m1", "failed 1:")
+		if got := r.cfg.Ledger.UndeclaredWorkflows(); len(got) != 1 {
+			t.Errorf("the status names the workflows %q, want w", got)
+		}
+
+		r.must("m1 workflow w started once", "m1 producer p started")
+		if got := r.cfg.Ledger.UndeclaredWorkflows(); len(got) != 0 {
+			t.Errorf("after the declaration the status names the workflows %q, want none", got)
+		}
+
+		// The start of a worker that replaces a dead one keeps the declaration.
+		r.must("m1 workflow w started undeclared", "m1 producer p started")
+	})
+}
+
+func TestProducerThatHasRunIsRecordedWithoutADeclaration(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.must("m1 workflow w started undeclared", "m1 producer p completed", "m1 workflow w completed")
+		r.wantRecord("m1", "done 1:")
+		if got := r.cfg.Ledger.UndeclaredWorkflows(); len(got) != 1 {
+			t.Errorf("the status names the workflows %q, want w", got)
+		}
+	})
+}

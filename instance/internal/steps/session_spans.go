@@ -97,7 +97,8 @@ func (s *session) beginSpans(number uint64, workflow stepName, id string, payloa
 	}
 
 	d := endedDeliveries.Get().(*deliverySpans)
-	d.ctx, d.span = s.repeatedStep(&s.lastWorkflow, workflow).BeginPayload(ledger.Apart, id, payload)
+	step := s.repeatedStep(&s.lastWorkflow, workflow)
+	d.ctx, d.span, _ = step.BeginPayload(ledger.Apart, id, payload) // A step with Stored is never refused.
 	s.open[number] = d
 }
 
@@ -118,7 +119,7 @@ func (d *deliverySpans) has(name spanName) bool {
 // begin begins the span of a step. It replaces an open span that has the same name.
 func (d *deliverySpans) begin(name spanName, step *profiler.Step) {
 	d.take(name)
-	_, span := step.Begin(d.ctx, "")
+	_, span, _ := step.Begin(d.ctx, "") // A step with Stored is never refused.
 	if d.first == (profiler.Span{}) {
 		d.first = span
 		d.firstName = name

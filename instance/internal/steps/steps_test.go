@@ -103,14 +103,16 @@ func newRig(t *testing.T, options ...func(*rig, *Config, *profiler.Config)) *rig
 func parse(lines ...string) (list []admin.Step) {
 	for _, line := range lines {
 		words := strings.Fields(line)
-		st := admin.Step{ID: words[0], Kind: words[1], Step: words[2], Phase: words[3]}
+		st := admin.Step{ID: words[0], Kind: words[1], Step: words[2], Phase: words[3], Once: new(false)}
 		for _, word := range words[4:] {
 			name, value, _ := strings.Cut(word, "=")
 			switch name {
 			case "fence":
 				st.Fence = true
+			case "undeclared":
+				st.Once = nil
 			case "once":
-				st.Once = true
+				st.Once = new(true)
 			case "commit":
 				st.Commit = true
 			case "error":

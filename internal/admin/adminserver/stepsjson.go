@@ -124,7 +124,7 @@ func checkStep(s *admin.Step) error {
 		return admin.Usage(`the field "digest" can be set only at the start of a producer`, "leave it out elsewhere")
 	case len(s.Digest) > mirror.MaxDigest:
 		return admin.Usage(fmt.Sprintf("digest has more than %d bytes", mirror.MaxDigest), "send a hash of the content")
-	case s.Once && (s.Kind != admin.StepWorkflow || !begins):
+	case s.RefusesDuplicates() && (s.Kind != admin.StepWorkflow || !begins):
 		return admin.Usage(`the field "once" can be set only at the start of a workflow`, "leave it out elsewhere")
 	case s.Payload != "" && (s.Kind != admin.StepWorkflow || !begins):
 		return admin.Usage(`the field "payload" can be set only at the start of a workflow`, "leave it out elsewhere")

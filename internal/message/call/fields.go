@@ -155,6 +155,7 @@ func (l *line) walkReport(c Call) {
 		number(l, "rememberNs", &c.Remember)
 		l.text("instance", &c.Instance, MaxReported)
 		l.flag("once", &c.Once)
+		l.flag("undeclared", &c.Undeclared)
 		l.flag("redelivers", &c.Redelivers)
 		l.bytes("payload", &c.Payload)
 	case *Publish:

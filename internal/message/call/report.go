@@ -16,6 +16,8 @@ type BeginReport struct {
 	Instance string
 	// Once refuses a message that the workflow has completed.
 	Once bool
+	// Undeclared says that the program has not declared what a repeated id means, so the workflow must not publish.
+	Undeclared bool
 	// Redelivers says that the source delivers the message again if it gets no answer.
 	Redelivers bool
 	// Payload is the content of the message, or nil. The ledger copies it.

@@ -17,11 +17,12 @@ const (
 	AnswerFailed    AnswerState = "failed"    // a planned stop has refused the message, or see noteInner
 	AnswerPermanent AnswerState = "permanent" // the message has failed permanently, or is given up
 
-	Cancelled AnswerState = "cancelled" // an operator has ended the message
-	Busy      AnswerState = "busy"      // the message is being processed
-	Differs   AnswerState = "differs"   // the id was used with another fingerprint
-	Gone      AnswerState = "gone"      // the message that was to be resumed is no longer due
-	Full      AnswerState = "full"      // the message has no room for another effect or producer
+	Cancelled  AnswerState = "cancelled"  // an operator has ended the message
+	Busy       AnswerState = "busy"       // the message is being processed
+	Differs    AnswerState = "differs"    // the id was used with another fingerprint
+	Gone       AnswerState = "gone"       // the message that was to be resumed is no longer due
+	Full       AnswerState = "full"       // the message has no room for another effect or producer
+	Undeclared AnswerState = "undeclared" // the workflow must not publish; see call.BeginReport
 )
 
 // Answer is the answer to a call.

@@ -32,9 +32,6 @@ func (l *Ledger) BeginPut(key string) (end func(), _ error) {
 		return nil, ErrKeyOfMessage
 	}
 
-	if l.puts == nil {
-		l.puts = map[string]int{}
-	}
 	l.puts[key]++
 	return func() { l.endPut(key) }, nil
 }

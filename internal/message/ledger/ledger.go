@@ -105,6 +105,8 @@ type Ledger struct {
 	isSaveTimed  bool                    // whether a timer will call saveDue
 	room         room                    // the bodies of replies and the failed records that may be dropped first
 	endedUnseen  map[string]uint64       // by key, the term in which Resume has ended an unseen message
+	// undeclared has the workflows that have tried to publish without declaring what a repeated id means.
+	undeclared map[string]bool
 	// puts counts the puts of a user's entries that are in progress, by their key.
 	puts map[string]int
 	// unwrittenReports counts the new reported messages that wait for the timer of saveSoon.
@@ -125,6 +127,8 @@ type Ledger struct {
 // New returns a Ledger whose first term has begun.
 func New(s Store) *Ledger {
 	l := &Ledger{store: s, reservations: map[string]*reservation{}, resumers: map[string]int{}}
+	l.undeclared = map[string]bool{}
+	l.puts = map[string]int{}
 	l.archive, _ = s.(Archive)
 	l.term.Store(1)
 	return l
@@ -153,6 +157,7 @@ func (l *Ledger) Open() {
 
 	l.stopping = false
 	l.room = room{}
+	clear(l.undeclared)
 	l.index.reset()
 	l.term.Or(1) // an odd number means that a term is in progress
 }

@@ -60,6 +60,9 @@ type reporting struct {
 	isInherited bool
 	// wasRefused says that the last producer was not permitted to run.
 	wasRefused bool
+	// isUndeclared says that the workflow must not publish. mustFail says that a producer was refused for that reason,
+	// so that the message is not done even if the program ignores the refusal.
+	isUndeclared, mustFail bool
 	// isUnwritten says that the store has no record of the message yet.
 	isUnwritten bool
 }
@@ -108,6 +111,7 @@ func (s *Session) beginReport(c *call.BeginReport) (Answer, error) {
 	}
 
 	r := reserveReport(&last, c, term)
+	l.noteDeclaration(r, own, c)
 	if replaces {
 		r.report.isInherited = held.report.isInherited
 		r.remember = held.remember
@@ -329,10 +333,14 @@ func (l *Ledger) endReport(r *reservation, c *call.End) (a Answer, _ error) {
 		r.BeganAt = time.Now().Add(-c.Took)
 	}
 
-	if c.Outcome == call.Completed {
-		l.completeReport(r)
-	} else {
+	switch {
+	case c.Outcome != call.Completed:
 		l.failReport(r, c)
+	case p.mustFail:
+		l.failReport(r, &call.End{Outcome: call.Failed, Error: undeclaredText})
+		a.State = Undeclared
+	default:
+		l.completeReport(r)
 	}
 	if r.Stage() == record.StageCancelled {
 		a.State = Cancelled

@@ -39,6 +39,9 @@ func (s *Session) publish(r *reservation, c *call.Publish) (Answer, error) {
 		return Answer{}, errBadReport
 	}
 
+	if l.refusesProducer(r, c) {
+		return Answer{State: Undeclared}, nil
+	}
 	if !c.Begun {
 		p.wasRefused = true
 		if a, err := s.renew(r); err != nil || a.State != "" {

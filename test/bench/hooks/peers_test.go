@@ -55,7 +55,7 @@ func peers(t *testing.T) []peer {
 
 //go:noinline
 func spanned(ctx context.Context, s *profiler.Step) (err error) {
-	ctx, span := s.Begin(ctx, "")
+	ctx, span, _ := s.Begin(ctx, "")
 	defer span.End(&err)
 	return empty(ctx)
 }
@@ -127,7 +127,7 @@ func ours(t *testing.T, how string, run func(context.Context, *profiler.Step), m
 	p, h := started(t, more...)
 	flow, step := p.Workflow("orders"), p.Service("validate")
 	return peer{"interlok-ha, " + how, func(t *testing.T, worker int) func(int) {
-		ctx, span := flow.Begin(context.Background(), ids[worker])
+		ctx, span, _ := flow.Begin(context.Background(), ids[worker])
 		t.Cleanup(func() { span.End(nil) })
 		return func(n int) {
 			for range n {
@@ -149,7 +149,7 @@ func viaWrap(t *testing.T) peer {
 	flow, handle := p.Workflow("orders"), profiler.Wrap(p.Service("validate"), handle)
 	return peer{"interlok-ha, Wrap", func(t *testing.T, worker int) func(int) {
 		o := &order{ids[worker]}
-		ctx, span := flow.Begin(context.Background(), o.id)
+		ctx, span, _ := flow.Begin(context.Background(), o.id)
 		t.Cleanup(func() { span.End(nil) })
 		return func(n int) {
 			for range n {

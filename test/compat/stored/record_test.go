@@ -145,13 +145,13 @@ func (c *cluster) reportMessages(master string) {
 	_, err := adminclient.New(c.Socket(master)).Report(c.t.Context(), time.Minute,
 		admin.Step{ID: "failed-report", Kind: "workflow", Step: "imports", Phase: "started"},
 		admin.Step{ID: "failed-report", Kind: "workflow", Step: "imports", Phase: "failed", Error: "no such item"},
-		admin.Step{ID: "done-report", Kind: "workflow", Step: "orders", Phase: "started"},
+		admin.Step{ID: "done-report", Kind: "workflow", Step: "orders", Phase: "started", Once: new(false)},
 		admin.Step{
 			ID: "done-report", Kind: "producer", Step: "ship", Phase: "started", Fence: true, Parcel: "failed-report",
 		},
 		admin.Step{ID: "done-report", Kind: "producer", Step: "ship", Phase: "completed"},
 		admin.Step{ID: "done-report", Kind: "workflow", Step: "orders", Phase: "completed"},
-		admin.Step{ID: "open-report", Kind: "workflow", Step: "orders", Phase: "started"},
+		admin.Step{ID: "open-report", Kind: "workflow", Step: "orders", Phase: "started", Once: new(false)},
 		admin.Step{ID: "open-report", Kind: "producer", Step: "ship", Phase: "started", Fence: true})
 	if err != nil {
 		c.t.Fatal(err)

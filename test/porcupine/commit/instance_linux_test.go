@@ -96,7 +96,7 @@ func runInstance(clients, api string, set []string) error {
 
 func (s *Service) work(ctx context.Context, m *instance.Master) error {
 	p := m.Profiler()
-	s.term.Store(&term{m, p.Workflow("orders"), p.Producer("publish")})
+	s.term.Store(&term{m, p.Workflow("orders", profiler.Again()), p.Producer("publish")})
 	<-ctx.Done()
 	s.term.Store(nil)
 	return nil

@@ -9,7 +9,7 @@
 // error. In addition, the method has to make its type implement an interface called Workflow, Service or Producer, or
 // be called DoService, Produce or OnMessage. Any function becomes a step with the comment
 //
-//	//profiler:step NAME [workflow|service|producer|consumer|channel] [fence]
+//	//profiler:step NAME [workflow|service|producer|consumer|channel] [once|again|fence]
 //
 // The comment //profiler:skip excludes a function. All inserted code is on the line of a function's opening brace, so
 // that stack traces, breakpoints and compiler errors show the lines and columns of the source.

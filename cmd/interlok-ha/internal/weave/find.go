@@ -17,6 +17,8 @@ type Point struct {
 	Kind   string // kind of the step: workflow, channel, consumer, service or producer
 	Name   string // name of the step
 	Fenced bool   // whether the step has the option profiler.Fence
+	// Repetition is the word once or again of a workflow, or "".
+	Repetition string
 	// IDOrigin says in words where the id of the step's message comes from.
 	IDOrigin string
 
@@ -32,11 +34,14 @@ type Point struct {
 
 // String describes the function and its step in one line of text.
 func (p *Point) String() string {
-	fence := ""
-	if p.Fenced {
-		fence = ", with Fence"
+	option := ""
+	switch {
+	case p.Fenced:
+		option = ", with Fence"
+	case p.Repetition != "":
+		option = ", with " + repetitions[p.Repetition]
 	}
-	return fmt.Sprintf("%s: %s is %s %s%s", p.Pos, p.Func, p.Kind, p.Name, fence)
+	return fmt.Sprintf("%s: %s is %s %s%s", p.Pos, p.Func, p.Kind, p.Name, option)
 }
 
 // Warning says why a function did not become a step, or describes an effect that its author may not expect.
@@ -49,6 +54,9 @@ type Warning struct {
 func (w Warning) String() string { return fmt.Sprintf("%s: %s", w.Pos, w.Text) }
 
 var kinds = []string{"workflow", "channel", "consumer", "service", "producer"}
+
+// repetitions maps each word that declares what a repeated id means to the option of package profiler.
+var repetitions = map[string]string{"once": "Once", "again": "Again"}
 
 // kindByMethod maps the method names that Weave recognises to the kind of step that such a method becomes.
 var kindByMethod = map[string]string{"DoService": "service", "Produce": "producer", "OnMessage": "workflow"}
@@ -116,6 +124,7 @@ func (l *loader) find(pkgs []*source) ([]*Point, []Warning, error) {
 			}
 		}
 		assignNames(s.Name, f.points[from:])
+		f.refuseUndeclared(s, f.points[from:])
 	}
 	return f.points, f.warnings, errors.Join(f.refusals...)
 }
@@ -235,7 +244,7 @@ func (p *Point) describeID(sig *types.Signature) string {
 	return "its id is " + fmt.Sprintf(id, name)
 }
 
-// applyDirective sets p.Name, p.Kind and p.Fenced from the arguments of a //profiler:step directive. If the
+// applyDirective sets the name, the kind and the options of p from the arguments of a //profiler:step directive. If the
 // directive is invalid, it refuses the function and returns false.
 func (f *finder) applyDirective(p *Point, words []string, at token.Pos) bool {
 	p.Name = words[0]
@@ -246,10 +255,20 @@ func (f *finder) applyDirective(p *Point, words []string, at token.Pos) bool {
 			p.Kind = w
 		case w == "fence":
 			p.Fenced = true
+		case repetitions[w] != "" && p.Repetition != "":
+			f.refuse(at, "%s cannot be woven: it takes only one of the words once and again", p.Func)
+			return false
+		case repetitions[w] != "":
+			p.Repetition = w
 		default:
-			f.refuse(at, "%s cannot be woven: %q is none of %s, fence", p.Func, w, strings.Join(kinds, ", "))
+			f.refuse(at, "%s cannot be woven: %q is none of %s, fence, once, again", p.Func, w, strings.Join(kinds, ", "))
 			return false
 		}
+	}
+
+	if p.Repetition != "" && p.Kind != "workflow" {
+		f.refuse(at, "%s cannot be woven: only a workflow takes the word %s", p.Func, p.Repetition)
+		return false
 	}
 
 	if p.Fenced && p.Kind == "service" && !slices.Contains(words[1:], "service") {

@@ -231,3 +231,36 @@ func TestWhichPackages(t *testing.T) {
 		}
 	}
 }
+
+func TestWorkflowThatReachesAProducerNeedsADeclaration(t *testing.T) {
+	const source = `-- main.go --
+package main
+
+import "context"
+
+//profiler:step orders workflow
+func undeclared(ctx context.Context) error { return pack(ctx) }
+
+//profiler:step billing workflow once
+func declared(ctx context.Context) error { return inner(ctx) }
+
+//profiler:step inner workflow
+func inner(ctx context.Context) error { return ship(ctx) }
+
+//profiler:step quotes workflow
+func withoutProducer(ctx context.Context) error { return nil }
+
+func pack(ctx context.Context) error { return ship(ctx) }
+
+//profiler:step ship producer
+func ship(ctx context.Context) error { return nil }
+
+func main() {}
+`
+	_, err := tryWeave(t, program(t, source), false, "build")
+
+	const want = "undeclared cannot be woven: it publishes with ship"
+	if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") {
+		t.Errorf("Weave = %v, want only the error %q", err, want)
+	}
+}

@@ -90,7 +90,7 @@ type Order struct{ ID int }
 
 type Parcel struct{ ID string }
 
-//profiler:step orders workflow
+//profiler:step orders workflow again
 func handle(ctx context.Context, o Order) error {
 	if o.ID == 0 {
 		return nil

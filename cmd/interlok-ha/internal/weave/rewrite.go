@@ -62,7 +62,11 @@ func newRewriter(fset *token.FileSet, f *file, wovenPath string, points []*Point
 	mark := crc32.ChecksumIEEE([]byte(f.name)) // makes the inserted names different in each file of a package
 	for i, p := range points {
 		step := fmt.Sprintf("%s%d_%08x", prefix, i, mark)
-		fmt.Fprintf(&r.tail, "\nvar %s = %s.New(%q, %q, %t)\n", step, wovenName, p.Kind, p.Name, p.Fenced)
+		option := p.Repetition
+		if p.Fenced {
+			option = "fence"
+		}
+		fmt.Fprintf(&r.tail, "\nvar %s = %s.New(%q, %q, %q)\n", step, wovenName, p.Kind, p.Name, option)
 		r.weave(p, step)
 	}
 	return r

@@ -47,12 +47,17 @@ type Step struct {
 	steps  sync.Map // steps has a *profiler.Step for each *profiler.Profiler with which the function has run.
 }
 
-// New creates a step of the kind that profiler.ParseKind returns.
-func New(kind, name string, fenced bool) *Step {
+// New creates a step of the kind that profiler.ParseKind returns. option is fence, once, again or "".
+func New(kind, name, option string) *Step {
 	s := &Step{kind: profiler.ParseKind(kind), name: name}
-	if fenced {
+	switch {
+	case option == "fence":
 		s.options = append(s.options, profiler.Fence())
-	} else if s.kind == profiler.Producer {
+	case option == "once":
+		s.options = append(s.options, profiler.Once())
+	case option == "again":
+		s.options = append(s.options, profiler.Again())
+	case s.kind == profiler.Producer:
 		s.options = append(s.options, profiler.Nest()) // Its context then names the message that it has joined.
 	}
 	return s
@@ -77,14 +82,12 @@ func (s *Step) Begin(ctx context.Context, id func() string) (context.Context, pr
 
 	step := s.in(p)
 	if mayBeRefused {
-		// This declares the step as woven. A delivery around a refused producer then fails as with Do, and an inner
-		// workflow keeps its message in flight.
+		// This declares the step as woven, so that an inner workflow keeps its message in flight.
 		ctx = context.WithValue(ctx, (*profiler.Step)(nil), step)
 	}
 
-	ctx, span := step.Begin(ctx, readID(id))
-	if mayBeRefused && span == (profiler.Span{}) && ctx.Err() != nil {
-		err = context.Cause(ctx)
+	ctx, span, err := step.Begin(ctx, readID(id))
+	if err != nil {
 		if profiler.Duplicate(ctx) != nil {
 			s.warned.Do(func() { slog.Warn(err.Error()) }) // A go statement drops the error.
 		}

@@ -24,7 +24,7 @@ func call(ctx context.Context, s *Step, body func(context.Context)) (err error) 
 
 func TestProducerInsideDeliverNeedsAnEffect(t *testing.T) {
 	p, _ := profilertest.New(t)
-	mail, mails := New("producer", "mail", false), 0
+	mail, mails := New("producer", "mail", ""), 0
 	send := func(ctx context.Context) error { return call(ctx, mail, func(context.Context) { mails++ }) }
 
 	err := p.Workflow("orders").Deliver(t.Context(), "o-1", send)

@@ -81,7 +81,7 @@ func (c client) steps(id string, producers int) error {
 		return c.curl("", "", "/v1/steps", "-H", "Content-Type: application/json", "-d", "["+first+","+second+"]")
 	}
 
-	pending := step("workflow", "scripted", "started")
+	pending := fmt.Sprintf(`{"id":%q,"kind":"workflow","step":"scripted","phase":"started","once":false}`, id)
 	for range producers {
 		if err := report(pending, step("producer", "send", "started")); err != nil {
 			return err

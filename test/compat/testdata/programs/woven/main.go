@@ -17,7 +17,7 @@ type Order struct {
 	Buyer Customer
 }
 
-//profiler:step orders workflow
+//profiler:step orders workflow again
 func handle(ctx context.Context, o Order) error { return send(ctx, o.Buyer, pack(ctx, o)) }
 
 //profiler:step pack

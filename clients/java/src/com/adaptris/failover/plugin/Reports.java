@@ -79,6 +79,7 @@ final class Reports {
     String fields() {
       return "{\"id\":" + Json.quote(run.id) + ",\"kind\":\"" + kind + "\",\"step\":" + Json.quote(step)
           + ",\"phase\":\"" + phase + '"' + (error == null ? "" : ",\"error\":" + Json.quote(error))
+          + (startsRun() ? ",\"once\":false" : "") // Interlok has no way to skip a message that is done.
           + (tookUs == UNTIMED ? "" : ",\"tookUs\":" + tookUs)
           + (payload.isEmpty() ? "" : ",\"payloadEncoding\":\"base64\",\"payload\":\"" + payload + '"');
     }
