@@ -134,6 +134,9 @@ groups:
             {{- else if eq $labels.code "source" -}}
             A Kafka or NATS consumer has been unable to read, commit or acknowledge messages for a minute. Or a polled folder is missing, full, read-only or unresponsive, or lacks a file that is still in flight. Or a message of NATS is held back, because its id is known with another subject or payload. Only the master reports this problem.
             Remove the cause that `interlok-ha status` names, and the consumer continues by itself. If only the master is cut off from the broker, run `interlok-ha switchover`. If several NATS servers share a host name, set `nats.PingInterval`, so that the client leaves a dead server sooner.
+            {{- else if eq $labels.code "undeclared" -}}
+            A workflow has a producer, but does not declare what a repeated id means. So its producers are refused, and its messages fail. Only the master reports this problem.
+            Add `profiler.Once()` or `profiler.Again()` to the workflow, or over HTTP the field `once`. The problem ends when the workflow begins with its declaration, or with `interlok-ha acknowledge`.
             {{- else if eq $labels.code "workflow" -}}
             Runs of a durable workflow are stuck. For example, they were given up, no program defines their workflow, or their order keys have caused a deadlock.
             Remove the cause that `interlok-ha messages show ID` names. If a run was given up, resume it with `interlok-ha messages retry ID`, or end it with `messages cancel ID`.

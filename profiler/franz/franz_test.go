@@ -70,7 +70,7 @@ func TestUnsendable(t *testing.T) {
 		t.Fatal(err)
 	}
 	cl := client(t, cluster(t), kgo.WithHooks(hook))
-	ctx, span, _ := p.Workflow("w").Begin(t.Context(), "m1")
+	ctx, span, _ := p.Workflow("w", profiler.Again()).Begin(t.Context(), "m1")
 	r := &kgo.Record{}
 	if err := cl.ProduceSync(ctx, r).FirstErr(); err == nil {
 		t.Error("no error without a topic")
@@ -97,7 +97,7 @@ func TestProduce(t *testing.T) {
 		requests.Add(1)
 		return nil, nil, false
 	})
-	ctx, span, _ := p.Workflow("w").Begin(t.Context(), "m1")
+	ctx, span, _ := p.Workflow("w", profiler.Again()).Begin(t.Context(), "m1")
 
 	e.Answer(profilertest.ErrShut)
 	if err := Produce(ctx, step, cl, &kgo.Record{Topic: "out"}); !errors.Is(err, profilertest.ErrShut) {
@@ -155,7 +155,7 @@ func TestHookEndsTheStepOfEachRecordWhenTheBrokerAnswers(t *testing.T) {
 			cl := client(t, c, kgo.WithHooks(hook), kgo.DisableIdempotentWrite(), kgo.RecordRetries(0),
 				kgo.ManualFlushing())
 
-			ctx, span, _ := p.Workflow("orders").Begin(t.Context(), "m1")
+			ctx, span, _ := p.Workflow("orders", profiler.Again()).Begin(t.Context(), "m1")
 			var first kgo.FirstErrPromise
 			cl.Produce(ctx, &kgo.Record{Topic: "out"}, first.Promise())
 			cl.Produce(ctx, &kgo.Record{Topic: "out"}, first.Promise())

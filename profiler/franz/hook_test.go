@@ -24,7 +24,7 @@ func TestHookKeepsARefusedRecordFromTheBroker(t *testing.T) {
 	}
 	cl := client(t, cluster(t), kgo.WithHooks(hook), kgo.ManualFlushing())
 
-	ctx, span, _ := p.Workflow("orders").Begin(t.Context(), "o-17")
+	ctx, span, _ := p.Workflow("orders", profiler.Again()).Begin(t.Context(), "o-17")
 	defer span.End(nil)
 	takeover()
 

@@ -132,7 +132,7 @@ func TestUnary(t *testing.T) {
 				var ce profilertest.Ear
 				cp := profilertest.Listen(t, &ce)
 				cl, impl := dial(t, cp, opts...)
-				ctx, span, _ := cp.Workflow("w").Begin(t.Context(), "m1")
+				ctx, span, _ := cp.Workflow("w", profiler.Again()).Begin(t.Context(), "m1")
 				if tt.set != "" {
 					ctx = metadata.AppendToOutgoingContext(ctx, Key, tt.set)
 				}
@@ -183,7 +183,7 @@ func TestStreamFails(t *testing.T) {
 	var ce profilertest.Ear
 	cp := profilertest.Listen(t, &ce)
 	cl, _ := dial(t, cp)
-	ctx, span, _ := cp.Workflow("w").Begin(t.Context(), "m1")
+	ctx, span, _ := cp.Workflow("w", profiler.Again()).Begin(t.Context(), "m1")
 	stream, err := cl.FullDuplexCall(ctx)
 	if err != nil {
 		t.Fatal(err)
@@ -204,7 +204,7 @@ func TestOneAnswer(t *testing.T) {
 	var ce profilertest.Ear
 	cp := profilertest.Listen(t, &ce)
 	cl, _ := dial(t, cp)
-	ctx, span, _ := cp.Workflow("w").Begin(t.Context(), "m1")
+	ctx, span, _ := cp.Workflow("w", profiler.Again()).Begin(t.Context(), "m1")
 	stream, err := cl.StreamingInputCall(ctx)
 	if err != nil {
 		t.Fatal(err)
@@ -226,7 +226,7 @@ func TestLeft(t *testing.T) {
 	var ce profilertest.Ear
 	cp := profilertest.Listen(t, &ce)
 	cl, impl := dial(t, cp)
-	ctx, span, _ := cp.Workflow("w").Begin(t.Context(), "m1")
+	ctx, span, _ := cp.Workflow("w", profiler.Again()).Begin(t.Context(), "m1")
 	callCtx, cancel := context.WithCancel(ctx)
 	stream, err := cl.FullDuplexCall(callCtx)
 	if err != nil {
@@ -252,7 +252,7 @@ func TestRefusedCallIsNotMade(t *testing.T) {
 	ce := profilertest.Ear{Shut: profilertest.ErrShut}
 	cp := profilertest.Listen(t, &ce)
 	cl, impl := dial(t, cp)
-	ctx, span, _ := cp.Workflow("w").Begin(t.Context(), "m1")
+	ctx, span, _ := cp.Workflow("w", profiler.Again()).Begin(t.Context(), "m1")
 	if _, err := cl.UnaryCall(ctx, &testpb.SimpleRequest{}); !errors.Is(err, profilertest.ErrShut) {
 		t.Errorf("unary: %v", err)
 	}
@@ -271,7 +271,7 @@ func TestRefusedCallIsNotMade(t *testing.T) {
 func TestNotOpened(t *testing.T) {
 	var ce profilertest.Ear
 	cp := profilertest.Listen(t, &ce)
-	ctx, span, _ := cp.Workflow("w").Begin(t.Context(), "m1")
+	ctx, span, _ := cp.Workflow("w", profiler.Again()).Begin(t.Context(), "m1")
 	errNo := errors.New("no")
 	opts := slices.Grow([]grpc.CallOption{}, 4)
 	_, err := StreamClient(cp.Producer("call"))(ctx, &grpc.StreamDesc{}, nil, "m", func(context.Context, *grpc.StreamDesc, *grpc.ClientConn, string, ...grpc.CallOption) (grpc.ClientStream, error) {
@@ -312,7 +312,7 @@ func TestIDs(t *testing.T) {
 	cp, _ := profiler.New(profiler.Config{}) // A ledger would refuse the id that is not UTF-8.
 	cl, _ := dial(t, cp)
 	for _, id := range []string{"o-17", "Bestellung für Åse", "a\nb", "\x00\x7f", " padded ", "\xff"} {
-		ctx, span, _ := cp.Workflow("w").Begin(t.Context(), id)
+		ctx, span, _ := cp.Workflow("w", profiler.Again()).Begin(t.Context(), id)
 		resp, err := cl.UnaryCall(ctx, &testpb.SimpleRequest{})
 		span.End(nil)
 		if got := string(resp.GetPayload().GetBody()); err != nil || got != id {

@@ -86,7 +86,7 @@ func TestTransport(t *testing.T) {
 				base := &http.Transport{}
 				defer base.CloseIdleConnections()
 				c := http.Client{Transport: Transport(p.Producer("publish", opts...), base)}
-				ctx, span, _ := p.Workflow("w").Begin(t.Context(), "m1")
+				ctx, span, _ := p.Workflow("w", profiler.Again()).Begin(t.Context(), "m1")
 				r, err := http.NewRequestWithContext(ctx, http.MethodPost, s.URL+tt.path, strings.NewReader("x"))
 				if err != nil {
 					t.Fatal(err)
@@ -137,7 +137,7 @@ func TestRefusedRequestIsNotSentAndItsBodyIsClosed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, span, _ := p.Workflow("w").Begin(r.Context(), "m1")
+	ctx, span, _ := p.Workflow("w", profiler.Again()).Begin(r.Context(), "m1")
 	defer span.End(nil)
 	_, err = Transport(p.Producer("publish"), nil).RoundTrip(r.WithContext(ctx))
 	if !errors.Is(err, profilertest.ErrShut) {
@@ -155,7 +155,7 @@ func TestFencedRequestEndsWithItsStep(t *testing.T) {
 	s := serve(t, http.HandlerFunc(sink))
 	base := &http.Transport{}
 	defer base.CloseIdleConnections()
-	ctx, span, _ := p.Workflow("w").Begin(t.Context(), "m1")
+	ctx, span, _ := p.Workflow("w", profiler.Again()).Begin(t.Context(), "m1")
 	defer span.End(nil)
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, s.URL+"/slow", nil)
 	if err != nil {
@@ -200,7 +200,7 @@ func TestIDs(t *testing.T) {
 	defer base.CloseIdleConnections()
 	c := http.Client{Transport: Transport(p.Producer("publish"), base)}
 	for _, id := range []string{"o-17", "Bestellung für Åse", "a\nb", "\x00\x7f", " padded\t", "100%", "a%0Ab", "\xff"} {
-		ctx, span, _ := p.Workflow("w").Begin(t.Context(), id)
+		ctx, span, _ := p.Workflow("w", profiler.Again()).Begin(t.Context(), id)
 		r, err := http.NewRequestWithContext(ctx, http.MethodGet, s.URL, nil)
 		if err != nil {
 			t.Fatal(err)

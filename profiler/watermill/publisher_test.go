@@ -50,7 +50,7 @@ func TestMessagesOfOneWorkflowAreOneStep(t *testing.T) {
 	var result error
 	pub, _ := Publisher(p.Producer("publish"))(publishFunc(func([]*message.Message) error { return result }))
 
-	ctx, span, _ := p.Workflow("orders").Begin(t.Context(), "m1")
+	ctx, span, _ := p.Workflow("orders", profiler.Again()).Begin(t.Context(), "m1")
 	for _, result = range []error{errFull, nil} {
 		if err := pub.Publish("out", messageIn(ctx, "a"), messageIn(ctx, "b")); !errors.Is(err, result) {
 			t.Errorf("error = %v, want %v", err, result)
@@ -77,7 +77,7 @@ func TestPublishHasTheDeadlineOfItsFenceAndItsOwnValues(t *testing.T) {
 		return nil
 	}))
 
-	ctx, span, _ := p.Workflow("orders").Begin(t.Context(), "m1")
+	ctx, span, _ := p.Workflow("orders", profiler.Again()).Begin(t.Context(), "m1")
 	defer span.End(nil)
 	own := context.WithValue(ctx, ownKey{}, true)
 	msg := messageIn(own, "a")

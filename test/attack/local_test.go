@@ -156,7 +156,7 @@ func oddMessages(t *testing.T, v *victim) int {
 	n := 0
 	for _, s := range append(shell, "\x1b[2J\x1b]0;x\a", "a\x00b", strings.Repeat("x", 900)) {
 		for _, st := range []step{
-			{ID: s, Kind: "workflow", Step: s, Phase: "started", Once: new(false)},
+			{ID: s, Kind: "workflow", Step: s, Phase: "started"},
 			{ID: s, Kind: "service", Step: s, Phase: "started"},
 			{ID: s, Kind: "service", Step: s, Phase: "failed", Error: s},
 		} {

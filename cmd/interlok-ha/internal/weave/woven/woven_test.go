@@ -53,7 +53,7 @@ func TestProducerInsideDeliverNeedsAnEffect(t *testing.T) {
 
 func TestDeposedMasterRunsOnlyServices(t *testing.T) {
 	p, takeover := profilertest.New(t)
-	ctx, order := p.Workflow("orders").Begin(t.Context(), "o-1")
+	ctx, order, _ := p.Workflow("orders", profiler.Again()).Begin(t.Context(), "o-1")
 	defer order.End(nil)
 	takeover()
 
