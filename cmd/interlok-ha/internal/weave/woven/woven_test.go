@@ -59,7 +59,7 @@ func TestDeposedMasterRunsOnlyServices(t *testing.T) {
 
 	for kind, want := range map[string]bool{"service": true, "producer": false} {
 		ran := false
-		err := call(ctx, New(kind, "step", false), func(context.Context) { ran = true })
+		err := call(ctx, New(kind, "step", ""), func(context.Context) { ran = true })
 		if ran != want || (err == nil) != want {
 			t.Errorf("the %s has run: %t, with the error %v; want %t", kind, ran, err, want)
 		}
