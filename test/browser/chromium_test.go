@@ -235,7 +235,7 @@ func (p *page) key(name string) {
 // enter presses the key Enter.
 func (p *page) enter() {
 	for _, kind := range []string{"keyDown", "keyUp"} {
-		event := map[string]any{"type": kind, "key": "Enter", "code": "Enter", "text": "\r", "windowsVirtualKeyCode": 13}
+		event := map[string]any{"type": kind, "key": "Enter", "text": "\r", "windowsVirtualKeyCode": 13}
 		p.c.call(p.session, "Input.dispatchKeyEvent", event, nil)
 	}
 }

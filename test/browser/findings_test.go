@@ -58,8 +58,8 @@ func TestProblemLinksToItsMessageWhichShowsItsParts(t *testing.T) {
 	p.see("message-facts", "2 done")
 	p.see("troubles", "interlok-ha messages retry")
 	p.fits()
-	const cutOff = "[...at('message-view').querySelectorAll('dd, .finding, .finding *')].filter((e) => e.scrollHeight > " +
-		"e.clientHeight + 1 || e.scrollWidth > e.clientWidth + 1).length"
+	const cutOff = "[...at('message-view').querySelectorAll('dd, .finding, .finding *')]" +
+		".filter((e) => e.scrollHeight > e.clientHeight + 1 || e.scrollWidth > e.clientWidth + 1).length"
 	if got := p.eval(cutOff); got != "0" {
 		t.Errorf("a phone cuts off %s parts of the message's page, want none", got)
 	}

@@ -4,6 +4,7 @@ package browser
 
 import (
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -60,6 +61,10 @@ func TestOrdersNameTheirInstanceAndAFailedStart(t *testing.T) {
 	if got := p.eval("[...cards].join('; ')"); strings.Contains(got, "health check") {
 		t.Errorf("the card of a has said %q, want nothing about a health check", got)
 	}
+
+	// Without a quorum there are no members, so the page has to remember an instance that stops.
+	b.Signal(syscall.SIGTERM)
+	p.see("instances", "bstopped")
 }
 
 func TestSlaveCancelsAndDeadPageLinksToTheOthers(t *testing.T) {

@@ -70,7 +70,8 @@ func TestDashboardFiles(t *testing.T) {
 			t.Errorf("the page has %s", inline)
 		}
 	}
-	for _, m := range regexp.MustCompile(`\b(?:at|text|draw|rows|order|setHidden|drawPath)\("([a-z0-9-]+)"[,)]`).FindAllStringSubmatch(scripts, -1) {
+	usesID := regexp.MustCompile(`\b(?:at|text|draw|rows|order|setHidden|drawPath)\("([a-z0-9-]+)"[,)]`)
+	for _, m := range usesID.FindAllStringSubmatch(scripts, -1) {
 		if !strings.Contains(page, `id="`+m[1]+`"`) {
 			t.Errorf("the page has no id %s", m[1])
 		}
