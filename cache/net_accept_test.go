@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/netip"
 	"testing"
 	"testing/synctest"
 
@@ -46,7 +47,7 @@ func TestCallsAreServedWithoutAFollower(t *testing.T) {
 }
 
 func answersAndServes(cfg *Config) {
-	cfg.Answer = func() []byte { return []byte("answer") }
+	cfg.Answer = func(netip.AddrPort, cachetypes.Question) []byte { return []byte("answer") }
 	cfg.Serve = func(_ context.Context, request []byte) []byte { return request }
 }
 

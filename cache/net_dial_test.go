@@ -17,6 +17,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/port"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -25,15 +26,17 @@ func TestAsk(t *testing.T) {
 	system.MostlyWaits(t)
 	a, _, _ := startThree(t, func(cfg *Config) {
 		if name := cfg.Name; name != "c" {
-			cfg.Answer = func() []byte { return []byte("I am " + name) }
+			cfg.Answer = func(from netip.AddrPort, q cachetypes.Question) []byte {
+				return fmt.Appendf(nil, "%s got %s of %s from a peer: %v", name, q.Subject, q.Argument, from.IsValid())
+			}
 		}
 	})
 
 	var answers []string
-	for answer := range a.Ask(t.Context()) {
-		answers = append(answers, string(answer))
+	for answer := range a.Ask(t.Context(), cachetypes.Question{Subject: "page", Argument: "7"}) {
+		answers = append(answers, string(answer.Body))
 	}
-	if len(answers) != 1 || answers[0] != "I am b" {
+	if len(answers) != 1 || answers[0] != "b got page of 7 from a peer: true" {
 		t.Errorf("answers = %q, want only that of b", answers)
 	}
 }
@@ -163,8 +166,8 @@ func TestAskSkipsPeersThatSendNoAnswer(t *testing.T) {
 		s.expectDial(peer3, peerWelcomes(welcomeWithLogUpTo(peer3, 3)), peerSends(frameOfRecords(1, 3)))
 
 		var got []string
-		for answer := range s.Ask(t.Context()) {
-			got = append(got, string(answer))
+		for answer := range s.Ask(t.Context(), cachetypes.Question{}) {
+			got = append(got, string(answer.Body))
 		}
 		if want := []string{"two"}; !slices.Equal(got, want) {
 			t.Errorf("answers = %q, want %q", got, want)

@@ -18,6 +18,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -47,7 +48,7 @@ func playRecordedPeer(t *testing.T, version string, port int) netip.AddrPort {
 		Name:     p.Name,
 		Instance: cache.InstanceID(p.Instance),
 		Bind:     netip.MustParseAddrPort("127.0.0.1:0"),
-		Answer:   func() []byte { return recorded.Answer },
+		Answer:   func(netip.AddrPort, cachetypes.Question) []byte { return recorded.Answer },
 	})
 	mustSucceed(t, err)
 	p.Cache = peer.Addr()

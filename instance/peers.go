@@ -14,20 +14,37 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/keyring"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/release"
 )
 
 // answerTimeout limits the request for the report of one peer.
 const answerTimeout = 3 * time.Second
 
-// askPeers requests the history, members, settings and profile of all peers. It implements [peerinfo.Ask].
+// askPeers requests the history, members and settings of all peers. It implements [peerinfo.Ask].
 func (n *Node) askPeers(ctx context.Context) iter.Seq[peerinfo.Answer] {
-	return peerinfo.Decode(n.cache.Ask(ctx))
+	return peerinfo.Decode(n.cache.Ask(ctx, cachetypes.Question{Subject: peerinfo.About}))
 }
 
-// answerPeer returns this instance's history, members and settings for a peer that requests them. A master adds its
-// profile, and its report for the slaves.
-func (n *Node) answerPeer() []byte {
+// answerPeer answers the question of the peer whose cache has the address from.
+func (n *Node) answerPeer(from netip.AddrPort, q cachetypes.Question) []byte {
+	switch q.Subject {
+	case peerinfo.About:
+		return n.about().Encode()
+	case "": // UPGRADE(0.14.0): That release names no subject, and gets the profile only in its master's answer.
+		a := n.about()
+		if n.manager.Guard().Open() {
+			a.Profile = new(n.profile.OwnReport(time.Now().Add(-admin.DefaultProfileTime)))
+			a.Profile.Instance = n.settings.Name
+		}
+		return a.Encode()
+	}
+	return n.profile.Answer(from, q)
+}
+
+// about returns this instance's history, members and settings. A master adds its report for the slaves.
+func (n *Node) about() peerinfo.Answer {
 	a := peerinfo.Answer{
 		History: n.history.View(),
 		Members: n.members.List(),
@@ -41,10 +58,9 @@ func (n *Node) answerPeer() []byte {
 	}
 
 	if n.manager.Guard().Open() {
-		a.Profile = new(n.counter.Profile())
 		a.WorksForMs = n.history.WorksFor().Milliseconds()
 	}
-	return a.Encode()
+	return a
 }
 
 // askPeerAt requests the report of the peer whose cache has the address. The result is zero if none arrives.
@@ -53,7 +69,8 @@ func askPeerAt(ctx context.Context, c *cache.Cache, at netip.AddrPort) peerinfo.
 	defer cancel()
 
 	var a peerinfo.Answer
-	if b, err := c.AskAt(ctx, at); err != nil || json.Unmarshal(b, &a) != nil {
+	b, err := c.AskAt(ctx, at, cachetypes.Question{Subject: peerinfo.About})
+	if err != nil || json.Unmarshal(b, &a) != nil {
 		return peerinfo.Answer{}
 	}
 	return a

@@ -2,38 +2,59 @@ package instance
 
 import (
 	"context"
+	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/profile"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/message/meter"
 )
 
-// profileFlushTimeout is how long a request for the profile waits for the latest events. A slow plugin can delay them.
-const profileFlushTimeout = 200 * time.Millisecond
+// profileExchangeTimeout is how long a report of the profile, and an instance that exits, wait for the peers.
+const profileExchangeTimeout = time.Second
 
-// Profile implements `interlok-ha profile`. Only the master counts the steps, so a slave requests the profile from it.
-func (a api) Profile(ctx context.Context, _ time.Time) (admin.Profile, error) {
-	switch st := a.Status(); {
-	case st.Master == nil:
-		return admin.Profile{}, apierror.New(admin.KindRefused,
-			"there is no master, and only a master has a profile", apierror.SeeStatus(a.target))
-	case st.Master.ID != st.Instance.ID:
-		return profile.OfMaster(*st.Master, a.askPeers(ctx), a.target)
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, profileFlushTimeout)
-	defer cancel()
-	_ = a.profiler.Flush(ctx) // after an error the figures are only a little older
-	return a.counter.Profile(), nil
+// openProfile loads this instance's copy of the profile.
+func (n *Node) openProfile() error {
+	n.profile = profile.Open(profile.Config{
+		Dir:     filepath.Join(n.settings.StateDir, "profile"),
+		Peers:   n.cache,
+		Members: func() int { return n.cache.Status().Members },
+		Running: func(visit meter.Visitor) {
+			n.ledger.VisitRunning(visit)
+			n.runs.VisitRunning(visit)
+		},
+		Log: n.cfg.Log,
+	})
+	return nil
 }
 
-// newCounter returns the plugin that counts for the profile.
-func (n *Node) newCounter() *profile.Counter {
-	return profile.NewCounter(profile.Config{
-		Instance:   n.settings.Name,
-		Running:    func(id string) bool { return n.profiler.Running(id) },
-		Delivering: n.mirror.Runs,
-		Dropped:    func() uint64 { return n.profiler.Stats().Dropped },
-	})
+// passProfileOn gives the peers the last figures of an instance that exits. Its handover is over by then.
+func (n *Node) passProfileOn() {
+	select {
+	case <-n.cfg.Now: // An immediate shutdown notifies nobody.
+		return
+	default:
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), profileExchangeTimeout)
+	defer cancel()
+	n.profile.PassOn(ctx)
+}
+
+// Profile implements `interlok-ha profile`.
+func (a api) Profile(ctx context.Context, since time.Time) (admin.Profile, error) {
+	ctx, cancel := context.WithTimeout(ctx, profileExchangeTimeout)
+	defer cancel()
+
+	terms := make(chan []admin.Term, 1)
+	go func() { terms <- a.history.Combined(ctx).Terms }()
+
+	report := a.profile.Report(ctx, since)
+	isEarlier := func(t admin.Term) bool { return t.To != nil && t.To.Before(report.Since.Time) }
+	report.Terms = append([]admin.Term{}, slices.DeleteFunc(<-terms, isEarlier)...)
+	if master := a.Status().Master; master != nil {
+		report.Instance = master.Name
+	}
+	return report, nil
 }

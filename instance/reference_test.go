@@ -5,6 +5,8 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,6 +22,11 @@ import (
 func TestReference(t *testing.T) {
 	t.Parallel()
 	c, addr := newCluster(t), system.FreeAddr(t)
+	tokenFile := filepath.Join(c.dir, "token")
+	if err := os.WriteFile(tokenFile, []byte(scraperToken), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
 	const calm = "failover.retries=20" // a lease that a busy machine keeps
 	a := c.start("a", func(ctx context.Context, m *Master) error {
 		succeed := func(context.Context) error { return nil }
@@ -28,11 +35,13 @@ func TestReference(t *testing.T) {
 		err := m.Profiler().Workflow("orders").Do(ctx, "o-1", succeed)
 		<-ctx.Done()
 		return err
-	}, calm, "failover.admin.listen="+addr, "com.adaptris.profiler.plugin.factory=failover,metrics")
+	}, calm, "failover.admin.listen="+addr, "failover.admin.token.file="+tokenFile,
+		"com.adaptris.profiler.plugin.factory=failover,metrics")
 	expect(t, "a's mastership", a.masters)
 	c.start("b", idle, calm)
 
-	late := []string{"replication_lag_records", "steps_total", "admin_requests_total"} // these have no sample at first
+	// These metrics have no sample at first.
+	late := []string{"replication_lag_records", "steps_total", "admin_requests_total", "profile_runs_total"}
 	var text string
 	lacking := func(name string) bool { return !strings.Contains(text, "\ninterlok_ha_"+name+"{") }
 	for end := time.Now().Add(patience); slices.ContainsFunc(late, lacking); time.Sleep(10 * time.Millisecond) {
@@ -64,9 +73,17 @@ func TestReference(t *testing.T) {
 	manual.Generated(t, "docs/reference/metrics.md", page)
 }
 
+const scraperToken = "a-token-that-is-long-enough-for-the-api"
+
 func scrape(t *testing.T, addr string) string {
 	t.Helper()
-	resp, err := http.Get("http://" + addr + "/metrics")
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+addr+"/metrics", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Header.Set("Authorization", "Bearer "+scraperToken)
+
+	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}

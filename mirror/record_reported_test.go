@@ -59,6 +59,10 @@ func TestReportedMessageHasTheFormOf0130(t *testing.T) {
 			{"ship", profiler.Producer, profiler.Started, 4, 1},
 		},
 	}
+
+	withoutTrace := got.envelope() // That release skips the trace.
+	withoutTrace.DropTrace()
+	got.private = withoutTrace.Private
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("the slave has\n%+v, want\n%+v", got, want)
 	}
@@ -85,7 +89,7 @@ func TestNextAttemptKeepsWhatIsStored(t *testing.T) {
 	envelope := stored.envelope()
 	r := envelope.Record()
 	r.Report.Stranded = true
-	envelope.SetRecord(&r, nil)
+	envelope.SetRecord(&r, new([]byte))
 	value, _ := envelope.MarshalBinary()
 	must(t, a.named.PutInFlight(t.Context(), "o-1", value))
 	a.report(t, "o-1", beginAgain)

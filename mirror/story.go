@@ -104,9 +104,22 @@ func (m *Mirror) isLimitedByCount(fill fillLevel, size int64) bool {
 	return fill.Bytes+further*max(size, averageSize) <= fill.MaxBytes/2
 }
 
-// put writes a message without waiting for slaves, and drops the history of its attempts unless memory is ample. The
-// caller holds m.mu.
+// put writes a message without waiting for slaves. It drops the trace unless there is spare memory, and the history of
+// the attempts unless memory is ample. The caller holds m.mu.
 func (m *Mirror) put(msg *codec.Envelope) (cache.Pos, error) {
+	if msg.TraceSize() > 0 && m.amender.BorrowMemory() {
+		at, err := m.putWithStory(msg)
+		if !errors.Is(err, cache.ErrNoMemory) { // The trace must not keep a message from going on.
+			return at, err
+		}
+	}
+
+	msg.DropTrace()
+	return m.putWithStory(msg)
+}
+
+// putWithStory is the part of put that decides about the history of the attempts.
+func (m *Mirror) putWithStory(msg *codec.Envelope) (cache.Pos, error) {
 	err := m.encode(msg)
 	if err != nil {
 		return cache.Pos{}, err
@@ -124,7 +137,7 @@ func (m *Mirror) put(msg *codec.Envelope) (cache.Pos, error) {
 	}
 
 	msg.DropStory()
-	return m.put(msg)
+	return m.putWithStory(msg)
 }
 
 // encode encodes a message into m.buf. If it is too large for the cache, encode drops the fields that it can do
@@ -133,6 +146,11 @@ func (m *Mirror) encode(msg *codec.Envelope) (err error) {
 	m.buf, err = msg.AppendBinary(m.buf[:0])
 	if err != nil || len(m.buf) <= cache.MaxValue {
 		return err
+	}
+
+	if msg.TraceSize() > 0 {
+		msg.DropTrace()
+		return m.encode(msg)
 	}
 
 	if msg.Payload != nil {
@@ -148,9 +166,9 @@ func (m *Mirror) encode(msg *codec.Envelope) (err error) {
 	return err
 }
 
-// encodedMemory returns about how much memory the message in m.buf takes in the cache.
+// encodedMemory returns about how much memory the message in m.buf takes in the cache, apart from its trace.
 func (m *Mirror) encodedMemory(msg *codec.Envelope) int64 {
-	return int64(entryOverhead + len(msg.ID) + len(m.buf))
+	return int64(entryOverhead + len(msg.ID) + len(m.buf) - msg.TraceSize())
 }
 
 // putEncoded writes the message in m.buf.

@@ -20,17 +20,22 @@ func (m *Mirror) moveStoryToSpareMemory(msg *codec.Envelope) bool {
 	return m.encode(msg) == nil
 }
 
-// stripSpareStory returns a message without a story that uses spare memory; see [cache.Named.Amender].
-func stripSpareStory(value []byte, predates func(key string) bool) []byte {
-	if state := codec.StateOf(value); state == 0 || state == codec.Done {
-		return nil
-	}
+// stripSpare returns a message without what uses spare memory, which is its trace and perhaps its story; see
+// [cache.Named.Amender].
+func stripSpare(value []byte, predates func(key string) bool) []byte {
 	msg, err := codec.Decode(value)
-	if err != nil || (!msg.IsDelivery() && len(msg.Story()) == 0) {
+	if err != nil {
 		return nil
 	}
-	if !codec.IsSpareStory(msg.Story()) {
-		return value
+
+	// Each slave gets an amended message whole. So a large one keeps a trace that is within the share of the stories.
+	hasSpareTrace := msg.TraceSize()*storyShare > len(value)
+	hasSpareStory := msg.State != codec.Done && codec.IsSpareStory(msg.Story())
+	if !hasSpareStory && !hasSpareTrace {
+		if msg.State == codec.Done || !msg.IsMessage() {
+			return nil
+		}
+		return value // An earlier write may have used spare memory.
 	}
 
 	// A note acknowledges only what was written before it, so the record has to carry that fact from now on.
@@ -41,7 +46,10 @@ func stripSpareStory(value []byte, predates func(key string) bool) []byte {
 		}
 	}
 
-	msg.DropStory()
+	if hasSpareStory {
+		msg.DropStory()
+	}
+	msg.DropTrace()
 	stripped, _ := msg.MarshalBinary() // A message that was decoded can be encoded.
 	return stripped
 }

@@ -2,14 +2,17 @@ package mirror
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
+	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
 // peek returns the record of a message, without delaying its eviction.
@@ -144,6 +147,45 @@ func TestAmendedMessageKeepsItsAgeAndItsTurnOnEachCopy(t *testing.T) {
 		succeeds(t, b.ship("4", nil))
 		if got := b.peek("0"); got.Stage() != record.StageNew {
 			t.Errorf("the successor keeps %+v, want the oldest message evicted", got)
+		}
+	})
+}
+
+func TestTracesDisplaceNoDoneMessage(t *testing.T) {
+	fill := func(labels int) (atFirst, inTheEnd int) {
+		withSmallMemory(t, 0, func(a *tinyNode) {
+			atFirst, inTheEnd = a.fillTwice(func(id string) {
+				succeeds(t, a.program.Workflow("orders").Do(a.t.Context(), id, func(ctx context.Context) error {
+					for i := range labels {
+						profiler.Label(ctx, fmt.Sprint(i), strings.Repeat("x", record.MaxLabelText))
+					}
+					return nil
+				}))
+			})
+		})
+		return atFirst, inTheEnd
+	}
+
+	plainAtFirst, plainInTheEnd := fill(0)
+	if atFirst, inTheEnd := fill(record.MaxLabels); atFirst < plainAtFirst*99/100 || inTheEnd < plainInTheEnd*99/100 {
+		t.Errorf("with labels the cache keeps %d and then %d messages, want %d and %d as without",
+			atFirst, inTheEnd, plainAtFirst, plainInTheEnd)
+	}
+}
+
+func TestTimesOfThreeStepsTakeAtMost40Bytes(t *testing.T) {
+	withTinyMaster(t, nil, func(t *testing.T, _ *tinyCluster, a *tinyNode) {
+		work := func(context.Context) error { time.Sleep(150 * time.Millisecond); return nil }
+		succeeds(t, a.program.Workflow("orders").Do(t.Context(), "o-1", func(ctx context.Context) error {
+			succeeds(t, a.program.Service("validate").Do(ctx, "", work))
+			succeeds(t, a.program.Service("transform").Do(ctx, "", work))
+			return a.program.Service("store-in-database").Do(ctx, "", work)
+		}))
+
+		const tagAndLength = 2
+		msg := a.envelope("o-1")
+		if steps := len(msg.Trace(nil).Timings); steps != 3 || msg.TraceSize()+tagAndLength > 40 {
+			t.Errorf("%d steps take %d bytes, want 3 in at most 40", steps, msg.TraceSize()+tagAndLength)
 		}
 	})
 }

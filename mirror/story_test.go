@@ -33,6 +33,7 @@ func TestStoryComesLastAndStaysOutOfTheArchive(t *testing.T) {
 		_ = a.ship("twice", io.EOF)
 		succeeds(t, a.mirror.ledger.Cancel("twice"))
 		m := a.envelope("twice")
+		m.DropTrace() // Only the trace follows the story.
 		with, _ := m.MarshalBinary()
 		m.SetStory(nil)
 		without, _ := m.MarshalBinary()

@@ -55,7 +55,7 @@
 //   - hook*.go: Do, Begin, Wrap, their options, and their calls of the ledger
 //   - span*.go: the events of a step, and their buffers
 //   - plugin_*.go: events, and the plugins that receive them
-//   - profiler.go, connect*.go, step.go, scope.go, lease.go, duplicate.go, error_text.go: what all hooks use
+//   - profiler.go, connect*.go, step.go, scope.go, lease.go, label.go, duplicate.go, error_text.go: what all hooks use
 //   - example_*_test.go, examples_test.go, small_test.go: examples, and tests of several parts
 //
 // [examples/parts]: https://github.com/interlok-ha/interlok-ha/tree/main/examples/parts

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"strings"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -112,18 +113,32 @@ func ExampleStep_Resume() {
 }
 
 func ExamplePermanent() {
+	errUnknown := errors.New("no such customer")
 	orders := inMemory().Workflow("orders")
 	handle := func(context.Context) error {
 		fmt.Println("checking")
-		return profiler.Permanent(errors.New("no such customer"))
+		return profiler.Permanent(errUnknown)
 	}
 	for range 2 {
-		fmt.Println(orders.Deliver(context.Background(), "o-17", handle))
+		err := orders.Deliver(context.Background(), "o-17", handle)
+		fmt.Println(errors.Is(err, errUnknown), strings.ReplaceAll(err.Error(), "; ", ";\n"))
 	}
 	// Output:
 	// checking
-	// no such customer
-	// no such customer
+	// true no such customer
+	// true no such customer (this error is stored, and the handler has not run;
+	// for another try, run interlok-ha messages retry --workflow orders o-17)
+}
+
+func ExampleLabel() {
+	// The id is an offset of the broker, which means nothing to an operator.
+	orders := inMemory().Workflow("orders")
+	err := orders.Deliver(context.Background(), "orders/0/8112", func(ctx context.Context) error {
+		profiler.Label(ctx, "order", "42") // interlok-ha messages ls --label order=42
+		return nil
+	})
+	fmt.Println(err)
+	// Output: <nil>
 }
 
 func ExampleIsPermanent() {

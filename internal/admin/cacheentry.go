@@ -233,6 +233,8 @@ type CacheChange struct {
 	State       string `json:"state"`
 	Workflow    string `json:"workflow,omitempty"`
 	Step        string `json:"step,omitempty"`
+	// Error is the beginning of the error with which the message or its step has last failed.
+	Error string `json:"error,omitempty"`
 	// Detail is an explanation for people.
 	Detail string `json:"detail,omitempty"`
 }

@@ -65,6 +65,9 @@ type Step struct {
 	// Commit makes the end of a workflow wait until all reports so far are committed, even if the workflow has not
 	// published.
 	Commit bool `json:"commit,omitempty"`
+	// Labels are attached to the message, so that an operator finds it by them. Any report may have some. A message
+	// keeps 8 labels, whose names and values have at most 100 bytes each. A name has no "=".
+	Labels map[string]string `json:"labels,omitempty"`
 	// IsQueued says that the program has ended a workflow without waiting for the answer, so a commit would protect
 	// nothing. It is set from the request's header.
 	IsQueued bool `json:"-"`

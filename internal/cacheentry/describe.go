@@ -97,6 +97,7 @@ func DescribeChange(cache string, seq uint64, op, key string, value []byte, inFl
 		State:       e.State,
 		Workflow:    e.Workflow,
 		Step:        e.Step,
+		Error:       record.Cut(string(codec.ErrorOf(value)), record.MaxStoryError),
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
 // knows reports whether p is a member of i's gossip.
@@ -73,7 +74,7 @@ func TestClosedPort(t *testing.T) {
 		peers := m.c.Cache
 		askAfter := func(pause time.Duration) {
 			time.Sleep(pause)
-			<-m.c.Cache.Ask(ctx)
+			<-m.c.Cache.Ask(ctx, cachetypes.Question{})
 		}
 		expect := func(when string, p *Instance, want bool) {
 			if at, closed := peers.ClosedPort(p.ID, netip.AddrPort{}); closed != want || at != p.Addr {

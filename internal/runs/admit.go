@@ -9,7 +9,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
-	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
 // maxWaitInMemory is the longest time that a workflow's function waits in memory, provided that no other run needs its
@@ -132,7 +131,7 @@ func (t *term) beginStep(a *attempt, slot string, call flowapi.Call) {
 	m := &a.run.rec.Message
 	s.began = time.Now()
 	s.stamp = a.stamp()
-	s.span = t.spans.begin(a.run.span.ctx, profiler.Producer, nameOf(slot), a.run.key)
+	s.span = t.spans.beginStep(&a.run.span, nameOf(slot), a.run.key)
 
 	// The record lists at most codec.MaxSteps open steps. After a permanent error, parallel steps that the program has
 	// skipped stay in that list. So drop the oldest, to make room for a step that reacts to the error, such as a

@@ -1,7 +1,6 @@
 package runs
 
 import (
-	"context"
 	"crypto/rand"
 	"fmt"
 	"strings"
@@ -10,7 +9,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
-	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
 // attempt is one call of a workflow's function.
@@ -130,8 +128,7 @@ func (t *term) beginAttempt(r *run, w *worker) *attempt {
 	}
 
 	if r.span.ctx == nil {
-		r.span = t.spans.begin(context.Background(), profiler.Workflow, r.queue.name, r.key)
-		r.span.began = firstAttempt(events)
+		r.span = t.spans.beginRun(r.queue.name, r.key, firstAttempt(events))
 	}
 
 	task := a.replay(events)

@@ -25,6 +25,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/finding"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/meter"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -40,6 +41,7 @@ const (
 type Config struct {
 	Cache    *cache.Cache
 	Profiler *profiler.Profiler // receives the steps, for its plugins; may be nil
+	Counter  meter.Counter      // counts the runs and steps for the profile; may be nil
 	Instance string             // name of this instance
 	Master   func() bool        // reports whether this instance is surely master now
 	Other    func() string      // returns the name of the master if that is another instance

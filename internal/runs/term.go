@@ -130,7 +130,7 @@ func newTerm(cfg *Config, s store) *term {
 		deferred:     newDeferredRuns(),
 		attempts:     map[string]*attempt{},
 		lateAttempts: map[string]*attempt{},
-		spans:        spans{profiler: cfg.Profiler},
+		spans:        newSpans(cfg.Profiler, cfg.Counter),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.noteWorkflow = sync.OnceFunc(func() { close(t.hasWorkflow) })
@@ -157,7 +157,7 @@ func (t *term) run() {
 		t.releaseAttempt(a)
 	}
 	for _, r := range t.runs {
-		r.span.end("mastership has ended")
+		r.span.leave("mastership has ended")
 	}
 	for t.asleep.Len() > 0 {
 		t.asleep.Pop()
@@ -341,6 +341,9 @@ func (t *term) start(n flowapi.Run) error {
 func (t *term) create(n flowapi.Run, parent string) error {
 	key := keyOf(n)
 	rec, err := t.store.load(key)
+	if rec != nil {
+		t.spans.skip(n)
+	}
 	switch {
 	case rec != nil && n.Compare && !n.Child:
 		return t.store.checkSameInput(rec, n)
@@ -349,6 +352,7 @@ func (t *term) create(n flowapi.Run, parent string) error {
 	}
 
 	if item, state := t.store.findArchived(key); state != "" {
+		t.spans.skip(n)
 		return checkSameArchivedInput(item, n)
 	}
 	return t.overwrite(n, parent)

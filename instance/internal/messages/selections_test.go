@@ -42,11 +42,11 @@ func TestSearchCountsTheMessagesWhoseErrorsWereDropped(t *testing.T) {
 	m.charge("kept", io.EOF)
 	m.charge("dropped", io.EOF)
 
-	// The story is the last field of a message, and follows its length.
 	e, _ := m.entries.Message("dropped")
 	stored, _ := decode(&e)
-	start := len(e.Value) - len(stored.Record().EncodedStory) - 1
-	stripped := append(e.Value[:start:start], 0)
+	stored.DropStory()
+	stripped, err := stored.MarshalBinary()
+	m.must(err)
 	if _, err := m.entries.Write(t.Context(), "dropped", stripped, e.InFlight); err != nil {
 		t.Fatal(err)
 	}

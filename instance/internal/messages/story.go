@@ -42,7 +42,7 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 		all = appendMissing(all, int(a.Number)-int(before)-1)
 		before = a.Number
 		isLast := a.Number == m.Attempts
-		all = appendAttempt(all, &a, isLast && m.IsUnderWay())
+		all = appendAttempt(all, &a, m.Trace.Timings, isLast && m.IsUnderWay())
 
 		end := admin.MessageEvent{Type: runs.EventInterrupted, Attempt: a.Number, Instance: a.Instance}
 		switch {
@@ -85,19 +85,25 @@ func dropRedeliveryAdvice(all []admin.MessageEvent) {
 
 // appendAttempt appends the start of a delivery's attempt, and its steps and effects. goesOn says whether the attempt
 // is in progress.
-func appendAttempt(all []admin.MessageEvent, a *record.Attempt, goesOn bool) []admin.MessageEvent {
+func appendAttempt(
+	all []admin.MessageEvent, a *record.Attempt, timings []record.Timing, goesOn bool,
+) []admin.MessageEvent {
 	begin := admin.MessageEvent{Type: runs.EventAttempt, Attempt: a.Number, Instance: a.Instance, Time: timeOf(a.Began)}
 	all = append(all, begin)
-	if a.Omitted > 0 { // there may be more, because a message that is done keeps only some of its effects
+
+	acts, isWhole := timedActs(a, timings)
+	if a.Omitted > 0 && !isWhole { // there may be more, because a message that is done keeps only some of its effects
 		all = append(all, admin.MessageEvent{Type: eventMissing, Label: "some steps are missing"})
 	}
 
-	for _, act := range a.Acts {
+	for _, act := range acts {
 		row := admin.MessageEvent{
 			Type:     actTypes[act.Outcome],
 			Attempt:  a.Number,
 			Instance: a.Instance,
 			Step:     act.Name,
+			Time:     act.began(),
+			TookUs:   act.timing.Took,
 			Error:    act.Error,
 			Repeated: act.Repeated,
 		}

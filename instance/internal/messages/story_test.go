@@ -105,12 +105,12 @@ func TestShowTellsTheAttemptsInOrder(t *testing.T) {
 	m.expectStory("o-18", "failed status 502, retried>")
 
 	m.must(m.profiler.Workflow("orders").Deliver(t.Context(), "long", func(ctx context.Context) error {
-		for n := range 17 {
+		for n := range 60 {
 			m.must(m.effect(ctx, fmt.Sprint(n), nil))
 		}
 		return nil
 	}))
-	m.expectStory("long", "<attempt, some steps are missing, 1 completed")
+	m.expectStory("long", "<attempt, some steps are missing, 0 completed")
 }
 
 func TestListNamesTheEffectThatHasFailed(t *testing.T) {

@@ -109,7 +109,8 @@ type estimate struct {
 // estimate returns how many messages of the summarised block the filter may select, without reading them. The filter
 // must not be restricted to the messages in flight. now is in milliseconds since 1970.
 func (s *summary) estimate(f *filter, now int64) estimate {
-	e := estimate{exact: f.Search == "" && f.OrderKey == "" && f.selector == nil, newest: math.MinInt64}
+	needsContent := f.Search != "" || f.OrderKey != "" || f.Label != "" || f.selector != nil
+	e := estimate{exact: !needsContent, newest: math.MinInt64}
 	minAge := f.OlderMs
 	maxAge := cmp.Or(f.NewerMs, math.MaxInt64)
 

@@ -1,5 +1,5 @@
-// Package peerinfo has the answer that an instance sends when a peer requests its history, members, settings or
-// profile. There is one request for all four, and each release ignores the fields that later ones have added.
+// Package peerinfo has the questions that instances ask each other, and the answer about an instance's history, members
+// and settings. There is one question for all three, and each release ignores the fields that later ones have added.
 package peerinfo
 
 import (
@@ -8,9 +8,20 @@ import (
 	"iter"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
+)
+
+// These are the subjects of the questions. Package profile answers all but the first.
+const (
+	// About requests an [Answer].
+	About = "about"
+	// ProfileIndex requests the list of the profile's pages, and ProfilePage the page with an id.
+	ProfileIndex, ProfilePage = "profile-index", "profile-page"
+	// ProfileChanged requests that the receiver fetches the sender's new pages.
+	ProfileChanged = "profile-changed"
 )
 
 // Answer is the information that an instance sends about itself. See PROTOCOL.md §6.12.
@@ -21,7 +32,7 @@ type Answer struct {
 	Members statedir.List `json:"members"`
 	// Report has the settings and keys of the instance. It may be nil if the peer's release is refused.
 	Report *Report `json:"report"`
-	// Profile has the durations of workflows and steps. It is sent only by a master.
+	// UPGRADE(0.14.0): A master sends its profile to a slave of that release, which has no copy.
 	Profile *admin.Profile `json:"profile,omitempty"`
 	// WorksForMs is how long the service has worked on the instance without a restart, or 0 if it does not work there.
 	WorksForMs int64 `json:"worksForMs"`
@@ -92,11 +103,11 @@ func encode(v any) []byte {
 type Ask func(context.Context) iter.Seq[Answer]
 
 // Decode returns the answers that arrive in a channel, without those that are malformed.
-func Decode(encoded <-chan []byte) iter.Seq[Answer] {
+func Decode(encoded <-chan cachetypes.Answer) iter.Seq[Answer] {
 	return func(yield func(Answer) bool) {
 		for b := range encoded {
 			var a Answer
-			if json.Unmarshal(b, &a) == nil && !yield(a) {
+			if json.Unmarshal(b.Body, &a) == nil && !yield(a) {
 				return
 			}
 		}

@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
 func decode(answers ...string) []Answer {
-	c := make(chan []byte, len(answers))
+	c := make(chan cachetypes.Answer, len(answers))
 	for _, a := range answers {
-		c <- []byte(a)
+		c <- cachetypes.Answer{Body: []byte(a)}
 	}
 	close(c)
 	return slices.Collect(Decode(c))

@@ -3,11 +3,14 @@ package steps
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // payloadDropped is the warning for a payload that is not stored.
@@ -81,6 +84,18 @@ func (t *Tracker) record(st *admin.Step, isAwaited bool, a *admin.StepsAnswer) (
 		return t.beginWorkflow(st)
 	}
 	return t.endWorkflow(st, isAwaited)
+}
+
+// attachLabels passes the labels in a report to the ledger, in the order of their names. The caller holds t.mu.
+func (t *Tracker) attachLabels(m *openMessage, st *admin.Step) {
+	if len(st.Labels) == 0 {
+		return
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(st.Labels)) {
+		label := call.Label{Delivery: m.number, Label: record.Label{Name: name, Value: st.Labels[name]}}
+		_, _ = t.session.Apply(&label) // The other calls of the message get the error too.
+	}
 }
 
 // nextNumber returns a number for a message or a step. The caller holds t.mu.

@@ -44,6 +44,7 @@ func (t *Tracker) recordStep(st *admin.Step, isAwaited bool, a *admin.StepsAnswe
 			"name failover in com.adaptris.profiler.plugin.factory")
 	}
 
+	t.attachLabels(m, st)
 	m.repeatable = false // The program has sent the rest of its failed request, and did not repeat it.
 	if m.steps == nil {
 		m.steps = map[stepName][]*run{}

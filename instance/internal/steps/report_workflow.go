@@ -60,6 +60,7 @@ func (t *Tracker) beginWorkflow(st *admin.Step) (*commit, error) {
 
 	delete(t.uncommitted, st.ID)
 	t.open[st.ID] = &openMessage{number: begin.Delivery, workflow: nameOf(st), began: time.Now()}
+	t.attachLabels(t.open[st.ID], st)
 	return nil, nil
 }
 
@@ -120,6 +121,7 @@ func (t *Tracker) endWorkflow(st *admin.Step, isAwaited bool) (*commit, error) {
 			"report the end with the workflow's name and instance as at its start")
 	}
 
+	t.attachLabels(m, st)
 	delete(t.open, st.ID)
 	answer, err := t.session.Apply(new(endOf(st, m.number, m.began)))
 	if answer.State == ledger.Undeclared {

@@ -267,7 +267,11 @@ func (c *Client) History(ctx context.Context) (admin.History, error) {
 	return call[admin.History](ctx, c, http.MethodGet, "/v1/history", nil)
 }
 
-// Profile returns the times of the master's workflows and steps. A slave fetches them from the master.
-func (c *Client) Profile(ctx context.Context) (admin.Profile, error) {
-	return call[admin.Profile](ctx, c, http.MethodGet, "/v1/profile", nil)
+// Profile returns the figures of the workflows and steps from a time on. With the zero time, the instance chooses.
+func (c *Client) Profile(ctx context.Context, since time.Time) (admin.Profile, error) {
+	path := "/v1/profile"
+	if !since.IsZero() {
+		path = withQuery(path, "since", since.Format(time.RFC3339))
+	}
+	return call[admin.Profile](ctx, c, http.MethodGet, path, nil)
 }

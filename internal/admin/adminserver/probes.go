@@ -25,9 +25,14 @@ func (a *api) openAPI(w http.ResponseWriter, r *http.Request) (any, error) {
 	return nil, nil
 }
 
-func (a *api) sendMetrics(w http.ResponseWriter, _ *http.Request) (any, error) {
+func (a *api) sendMetrics(w http.ResponseWriter, r *http.Request) (any, error) {
+	writers := []func(*promtext.Metrics){a.Metrics, a.own}
+	if !isStranger(r) {
+		writers = append(writers, a.PrivateMetrics)
+	}
+
 	var m promtext.Metrics
-	for _, write := range []func(*promtext.Metrics){a.Metrics, a.own} {
+	for _, write := range writers {
 		if write != nil {
 			write(&m)
 		}

@@ -50,7 +50,9 @@ type Config struct {
 	// Metrics writes the metrics of the instance for GET /metrics. The server adds its own metrics.
 	// Metrics may be nil.
 	Metrics func(*promtext.Metrics)
-	Log     zerolog.Logger
+	// PrivateMetrics is like Metrics for those that a stranger may not read.
+	PrivateMetrics func(*promtext.Metrics)
+	Log            zerolog.Logger
 }
 
 // systemRoot is the folder for the sockets of system services. Any local user may read the status through a

@@ -13,6 +13,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -59,7 +60,7 @@ func parseSteps(b []byte) ([]admin.Step, error) {
 var (
 	stepFields = []string{
 		"id", "kind", "step", "instance", "phase", "error", "fence", "alone", "once", "payload", "payloadEncoding",
-		"digest", "parcel", "tookUs", "repeats", "stamp", "commit",
+		"digest", "parcel", "tookUs", "repeats", "stamp", "commit", "labels",
 	}
 	stepKinds = []string{
 		admin.StepWorkflow, admin.StepChannel, admin.StepConsumer, admin.StepService, admin.StepProducer,
@@ -136,7 +137,23 @@ func checkStep(s *admin.Step) error {
 	if err := checkTook(s); err != nil {
 		return err
 	}
+	if err := checkLabels(s.Labels); err != nil {
+		return err
+	}
 	return checkExtras(s)
+}
+
+func checkLabels(labels map[string]string) error {
+	if len(labels) > record.MaxLabels {
+		return admin.Usage(fmt.Sprintf("there are more than %d labels", record.MaxLabels), "")
+	}
+
+	for name, value := range labels {
+		if err := (record.Label{Name: name, Value: value}).Check(); err != nil {
+			return admin.Usage(err.Error(), "")
+		}
+	}
+	return nil
 }
 
 func checkTook(s *admin.Step) error {

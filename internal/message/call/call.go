@@ -63,6 +63,8 @@ func DeliveryOf(c Call) (number uint64, ok bool) {
 		return c.Delivery, true
 	case *Inner:
 		return c.Delivery, true
+	case *Label:
+		return c.Delivery, true
 	case *Renew:
 		return c.Delivery, true
 	case *Results:

@@ -146,6 +146,12 @@ type StepEnd struct {
 	Took     time.Duration
 }
 
+// Label attaches a label to a delivery or a reported message.
+type Label struct {
+	Delivery uint64
+	record.Label
+}
+
 // Renew returns for how long a delivery may go on.
 type Renew struct {
 	Delivery uint64
@@ -189,6 +195,7 @@ func (*Each) isCall()      {}
 func (*Inner) isCall()     {}
 func (*Step) isCall()      {}
 func (*StepEnd) isCall()   {}
+func (*Label) isCall()     {}
 func (*Renew) isCall()     {}
 func (*Lease) isCall()     {}
 func (*Results) isCall()   {}

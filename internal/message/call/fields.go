@@ -9,7 +9,7 @@ import (
 func everyCall() []Call {
 	return []Call{
 		new(Begin), new(End), new(Effect), new(EffectEnd), new(Undo), new(Each), new(Inner), new(Step), new(StepEnd),
-		new(Renew), new(Lease), new(Results), new(Due), new(Reported), new(Exhausted),
+		new(Label), new(Renew), new(Lease), new(Results), new(Due), new(Reported), new(Exhausted),
 		new(Signal), new(Work), new(WorkEnd),
 		new(BeginReport), new(Publish), new(PublishEnd), new(Commit), new(Seen),
 		new(InvalidID), new(Mistake), new(Circling), new(CirclingEnd), new(Source), new(SourceEnd), new(FailedFiles),
@@ -108,6 +108,11 @@ func (l *line) walk(c Call) {
 		oneOf(l, "outcome", &c.Outcome, Completed, Failed)
 		l.text("error", &c.Error, unlimited)
 		number(l, "tookNs", &c.Took)
+	case *Label:
+		l.operation("label")
+		number(l, "delivery", &c.Delivery)
+		l.required("name", &c.Name, record.MaxLabelText)
+		l.text("value", &c.Value, record.MaxLabelText)
 	case *Renew:
 		l.operation("renew")
 		number(l, "delivery", &c.Delivery)

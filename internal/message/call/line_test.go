@@ -46,14 +46,15 @@ var examples = map[string]Call{
 	`step-end|delivery=7|run="3"|outcome="failed"|error="no"|tookNs=6`: &StepEnd{
 		Delivery: 7, Run: "3", Outcome: Failed, Error: "no", Took: 6,
 	},
-	`renew|delivery=7|commits=true`: &Renew{Delivery: 7, Commits: true},
-	`lease`:                         &Lease{},
-	`results|delivery=7`:            &Results{Delivery: 7},
-	`due|workflow="w"`:              &Due{Workflow: "w"},
-	`reported|workflow="w"`:         &Reported{Workflow: "w"},
-	`signal`:                        &Signal{},
-	`work|work=8`:                   &Work{Number: 8},
-	`work-end|work=8`:               &WorkEnd{Number: 8},
+	`renew|delivery=7|commits=true`:            &Renew{Delivery: 7, Commits: true},
+	`label|delivery=7|name="order"|value="42"`: &Label{Delivery: 7, Label: record.Label{Name: "order", Value: "42"}},
+	`lease`:                 &Lease{},
+	`results|delivery=7`:    &Results{Delivery: 7},
+	`due|workflow="w"`:      &Due{Workflow: "w"},
+	`reported|workflow="w"`: &Reported{Workflow: "w"},
+	`signal`:                &Signal{},
+	`work|work=8`:           &Work{Number: 8},
+	`work-end|work=8`:       &WorkEnd{Number: 8},
 
 	`exhausted|workflow="w"|message="m"|error="no"`: &Exhausted{Workflow: "w", Message: "m", Error: "no"},
 

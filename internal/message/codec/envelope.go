@@ -72,6 +72,8 @@ type Private struct {
 	// story is the encoded history of the attempts (record.Story), or nil. It is empty but not nil if that
 	// history was dropped to save memory.
 	story []byte
+	// trace is the encoded record.Trace, or nil. It refers to Step, Started, Attempts and the effects in the journal.
+	trace []byte
 }
 
 // Kind says what the envelope contains.

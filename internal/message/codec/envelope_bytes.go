@@ -37,6 +37,7 @@ import (
 //	       doubt of    the byte 9, and length and bytes of the other workflow that has left publishes in doubt
 //	       story       the byte 10, and length and bytes of the attempts (story.go);
 //	                   the length 0 says that they were dropped
+//	       trace       the byte 11, and length and bytes of the labels and the times of the steps (trace.go)
 //
 // A stored value may end after the payload. Readers skip further bytes at
 // the end, because later versions add fields there. These keep the version 1 as long as
@@ -61,6 +62,8 @@ const (
 	doubtOfTag  = 9 // the byte before Envelope.doubtOf
 	// storyTag is the byte before the history of the attempts.
 	storyTag = 10
+	// traceTag is the byte before the labels and the times of the steps.
+	traceTag = 11
 
 	// These are the bits of the byte that follows sourceTag.
 	repeatsFlag  = 1
@@ -173,13 +176,14 @@ func (m *Envelope) fields(c *cursor) {
 	c.optionalText(partOfTag, &m.PartOf, MaxName)
 	c.optionalText(doubtOfTag, &m.doubtOf, MaxName)
 	c.optionalBytes(storyTag, &m.story)
+	c.optionalBytes(traceTag, &m.trace)
 }
 
 // hasTagged reports whether m has any of the optional fields that begin with a tag.
 func (m *Envelope) hasTagged() bool {
 	lists := len(m.Digests) + len(m.DoneBy) + len(m.Repeated) + len(m.Parcels)
 	texts := len(m.FailedStep) + len(m.PartOf) + len(m.doubtOf)
-	hasBytes := m.journal != nil || m.story != nil
+	hasBytes := m.journal != nil || m.story != nil || m.trace != nil
 	return lists+texts > 0 || hasBytes || m.hasSource()
 }
 

@@ -48,7 +48,7 @@ func FlowPayload(b []byte) (payload []byte) {
 }
 
 // IsDropped reports whether a value is a message whose failure has the reason record.Dropped.
-func IsDropped(b []byte) bool { return string(errorOf(b)) == wordings[record.Dropped].before }
+func IsDropped(b []byte) bool { return string(ErrorOf(b)) == wordings[record.Dropped].before }
 
 // IsStranded is like [record.Record.IsStranded] for a value.
 func IsStranded(b []byte) bool {
@@ -57,7 +57,7 @@ func IsStranded(b []byte) bool {
 	}
 
 	m, ok := skim(b)
-	return ok && m.stranded && string(errorOf(b)) != cancelledText
+	return ok && m.stranded && string(ErrorOf(b)) != cancelledText
 }
 
 // MayNeedOperator is true for each message that has a [record.Concern], and false for most others.
@@ -99,8 +99,8 @@ func skim(b []byte) (m Envelope, ok bool) {
 	return m, c.err == nil
 }
 
-// errorOf is like [ID] for the error of a message.
-func errorOf(b []byte) (text []byte) {
+// ErrorOf is like [ID] for the error of a message.
+func ErrorOf(b []byte) (text []byte) {
 	_, rest := cutID(b)
 	for range 3 { // The workflow and the step come first.
 		text, rest = cutText(rest, 0)

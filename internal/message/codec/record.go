@@ -45,6 +45,7 @@ func (m *Envelope) Record() record.Record {
 func (m Envelope) StoredRecord() record.Record {
 	r := m.Record()
 	r.Stored = &m
+	r.Trace = m.Trace(r.Effects)
 	return r
 }
 
@@ -90,13 +91,19 @@ func (m *Envelope) SetRecord(r *record.Record, buffer *[]byte) {
 	m.story = r.EncodedStory
 	m.setStage(r.Stage(), r.Error)
 
+	*buffer = (*buffer)[:0]
 	if r.Kind == record.Delivery {
-		*buffer = appendJournal((*buffer)[:0], &r.Journal, r.Stage())
+		*buffer = appendJournal(*buffer, &r.Journal, r.Stage())
 		m.setDelivery(r, *buffer)
 	} else {
 		m.setReport(r)
 	}
 	m.Redone = m.Redone && m.State != Done
+
+	journalSize := len(*buffer)
+	if *buffer = appendTrace(*buffer, r, m.Started); len(*buffer) > journalSize {
+		m.trace = (*buffer)[journalSize:]
+	}
 }
 
 // SetJournal replaces only the journal of a delivery.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/failure"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/meter"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
@@ -94,6 +95,8 @@ type Ledger struct {
 	producerWaits     producerWaits
 	// stopsWorkload is the argument of [Ledger.SetStopCheck]. It may be nil.
 	stopsWorkload func() bool
+	// counter is the argument of [Ledger.SetCounter].
+	counter meter.Counter
 
 	// The lock of the store guards the fields below, the sessions and the reservations.
 	cluster      string
@@ -129,6 +132,7 @@ func New(s Store) *Ledger {
 	l := &Ledger{store: s, reservations: map[string]*reservation{}, resumers: map[string]int{}}
 	l.undeclared = map[string]bool{}
 	l.puts = map[string]int{}
+	l.counter = meter.Discard{}
 	l.archive, _ = s.(Archive)
 	l.term.Store(1)
 	return l

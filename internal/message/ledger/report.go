@@ -121,6 +121,7 @@ func (s *Session) beginReport(c *call.BeginReport) (Answer, error) {
 	}
 	if replaces {
 		l.countAsWritten(held)
+		l.countAttempt(held, notTimed)
 	}
 
 	l.reservations[r.Key] = r
@@ -237,6 +238,7 @@ func reserveReport(last *record.Record, c *call.BeginReport, term uint64) *reser
 	}
 	if last.Stage() != record.StageNew {
 		p.inherit(last, c.Workflow)
+		r.Trace = last.Trace.Clone()
 		r.story = new(codec.StoryOf(last))
 		r.story.BeginAttempt(r.Attempts)
 		r.storeStory()

@@ -150,6 +150,7 @@ func (r *reservation) beginRun(s run) {
 	s.isRepeat = s.isProducer() && r.isRepeat(&s)
 	r.report.running = append(r.report.running, s)
 	r.Step = s.Name
+	r.beginTiming(stepKey{run: s.Run}, s.Name, s.Kind)
 	r.noteBegin(record.Act{Name: s.Name, IsStep: true, Repeated: s.isRepeat})
 }
 
@@ -202,6 +203,7 @@ func (l *Ledger) endRun(r *reservation, i int, end ending) {
 	case end.outcome == call.Withdrawn:
 		p.wasRefused = true
 		l.withdrawParcel(r.Key, &ended)
+		l.endTiming(r, stepKey{run: ended.Run}, call.Withdrawn, 0)
 		return
 	case end.outcome == call.Completed && ended.digest != "":
 		p.Digests = record.WithName(p.Digests, ended.digest, record.MaxListed)

@@ -59,6 +59,10 @@ type reservation struct {
 	story *record.Story
 	// earlierProducers names the producers that earlier attempts have called.
 	earlierProducers []string
+
+	// timed has the steps and effects in progress, and timedCalls counts their starts and ends.
+	timed      []timedStep
+	timedCalls uint32
 }
 
 type effectName struct{ name, id string }
@@ -133,7 +137,8 @@ func reserve(rec record.Record, c *call.Begin, term uint64) *reservation {
 	r.Kind = record.Delivery
 	r.Steps = nil
 	r.Step = cmp.Or(r.Step, r.Workflow)
-	r.Since = cmp.Or(r.Since, time.Now().UnixMilli())
+	r.BeganAt = time.Now()
+	r.Since = cmp.Or(r.Since, r.BeganAt.UnixMilli())
 	r.Attempts++
 
 	// Rebuild what the reservation tracks about the effects of earlier attempts.

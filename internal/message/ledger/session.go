@@ -60,7 +60,10 @@ func (s *Session) Close() {
 	defer l.store.Unlock()
 
 	l.saveAll()
-	for number := range s.open {
+	for number, r := range s.open {
+		if l.reservations[r.Key] == r {
+			l.countAttempt(r, notTimed)
+		}
 		s.release(number)
 	}
 
@@ -119,11 +122,13 @@ func (s *Session) Apply(c call.Call) (a Answer, err error) {
 			l.searchInFlight() // The call may set a message aside, which has a limit.
 		}
 		a, err = s.begin(c)
+		l.countIfDuplicate(c.Workflow, a.State)
 		if err == nil && a.Warning == "" {
 			a.Warning = s.warning()
 		}
 	case *call.BeginReport:
 		a, err = s.beginReport(c)
+		l.countIfDuplicate(c.Workflow, a.State)
 		if err == nil && c.Once {
 			a.Warning = s.warning()
 		}
@@ -350,6 +355,7 @@ func (s *Session) begin(c *call.Begin) (Answer, error) {
 	l.reservations[r.Key] = r
 	s.open[c.Delivery] = r
 	l.index.update(&r.Record, 0)
+	l.countSkippedEffects(r)
 
 	a := Answer{Begun: r.HasEffects(), Progress: r.progress(), Left: left, WhyNotRemembered: whyNot}
 	a.delivery = c.Delivery
@@ -417,6 +423,21 @@ func (s *Session) applyInDelivery(c call.Call) (Answer, error) {
 	if r.term != l.term.Load() {
 		return Answer{}, ErrNotMaster
 	}
+
+	switch c := c.(type) {
+	case *call.Label:
+		r.Trace.SetLabel(c.Label)
+		l.saveSoon(r)
+		return Answer{}, nil
+	case *call.StepEnd:
+		l.endTiming(r, stepKey{run: c.Run}, c.Outcome, c.Took)
+	case *call.PublishEnd:
+		l.endTiming(r, stepKey{run: c.Run}, c.Outcome, c.Took)
+	case *call.EffectEnd:
+		l.endTiming(r, stepKey{effect: effectName{c.Name, c.ID}}, c.Outcome, c.Took)
+	case *call.End:
+		defer l.countAttempt(r, c.Took)
+	}
 	if r.report != nil {
 		return s.applyInReport(r, c)
 	}
@@ -446,6 +467,7 @@ func (s *Session) applyInDelivery(c call.Call) (Answer, error) {
 		return l.noteInner(r, c)
 	case *call.Step:
 		r.beginStep(c)
+		r.beginTiming(stepKey{run: c.Run}, c.Name, c.Kind)
 	case *call.StepEnd:
 		r.endStep(c)
 	case *call.End:
@@ -511,6 +533,8 @@ func (s *Session) permitEffect(r *reservation, c *call.Effect) (Answer, error) {
 	if state := r.beginPart(c); state != "" {
 		return Answer{State: state}, nil
 	}
+	timed := stepKey{effect: effectName{c.Name, c.ID}}
+	r.beginTiming(timed, c.Name, record.Producer)
 
 	// Each write contains the whole record, so parallel effects share one write just before their commit.
 	if len(r.running) > 1 {
@@ -520,6 +544,7 @@ func (s *Session) permitEffect(r *reservation, c *call.Effect) (Answer, error) {
 
 	if err := l.save(r); err != nil {
 		r.endEffect(&call.EffectEnd{Name: c.Name, ID: c.ID, Outcome: call.Withdrawn})
+		l.endTiming(r, timed, call.Withdrawn, 0)
 		return Answer{}, err
 	}
 	return Answer{term: r.term}, nil

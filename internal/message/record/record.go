@@ -49,11 +49,13 @@ type Record struct {
 	Journal
 	// Report is nil unless the message has been reported, or is a parcel. A delivery keeps the one that it finds.
 	Report *Report
-	// BeganAt is when the attempt of a reported message has begun, which can be before its first write.
+	// BeganAt is when the attempt in progress has begun, which can be before its first write.
 	BeganAt time.Time
 	// EncodedStory is the history of the message's attempts, or nil. Few readers need it, so the codec decodes it only
 	// on request; see [Story]. Its bytes are replaced, and never changed.
 	EncodedStory []byte
+	// Trace is decoded only for a record that may be written again, because few readers need it.
+	Trace Trace
 	// Tidied says that the next write is only housekeeping, and changes nothing about the message itself. The store
 	// then adds the time since the previous write to Journal.Rested.
 	Tidied bool

@@ -1,7 +1,9 @@
 package inspect
 
 import (
+	"cmp"
 	"fmt"
+	"iter"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,9 +18,9 @@ import (
 const changeLine = "%-12s  %-6s  %8v  %-9s  %9s  %s"
 
 func (in *Inspector) cacheWatchCmd() *cobra.Command {
-	var from, prefix string
+	var from, prefix, workflow string
 	cmd := in.cacheCommand(&cobra.Command{
-		Use:   "watch [--cache NAME] [--prefix TEXT] [--from POSITION]",
+		Use:   "watch [--cache NAME] [--prefix TEXT] [--workflow NAME] [--from POSITION]",
 		Short: "Print changes of the cache as they happen",
 		Long: `Print each change of the cache as it happens, until interrupted. With -o json
 each line is a JSON object.
@@ -31,17 +33,37 @@ between the two. cache ls -o json has the position.`,
 		if cmd.Flags().Changed("from") && from == "" {
 			return cli.UsageError("--from is empty", "cache ls -o json has the position")
 		}
-		head := fmt.Sprintf(changeLine, "TIME", "CHANGE", "RECORD", "STATE", "SIZE", "KEY  WORKFLOW  STEP")
-		return screen.Follow(in.Printer, c.CacheWatch(cmd.Context(), name, from, prefix), head, changeText)
+		head := fmt.Sprintf(changeLine, "TIME", "CHANGE", "RECORD", "STATE", "SIZE", "KEY  WORKFLOW  STEP  ERROR")
+		changes := c.CacheWatch(cmd.Context(), name, from, prefix)
+		if cmd.Flags().Changed("workflow") {
+			changes = ofWorkflow(changes, workflow)
+		}
+		return screen.Follow(in.Printer, changes, head, changeText)
 	})
 
 	cmd.Flags().StringVar(&from, "from", "", "begin after the `POSITION` of a listing, instead of now")
 	cmd.Flags().StringVar(&prefix, "prefix", "", prefixHelp)
+	cmd.Flags().StringVar(&workflow, "workflow", "", "only the writes of messages and runs of the workflow `NAME`")
 	return cmd
 }
 
+// ofWorkflow leaves out the changes of all entries that do not name the workflow. It keeps what concerns the whole
+// cache or the watch itself.
+func ofWorkflow(all iter.Seq2[admin.CacheChange, error], workflow string) iter.Seq2[admin.CacheChange, error] {
+	return func(yield func(admin.CacheChange, error) bool) {
+		for change, err := range all {
+			isSelected := err != nil || change.Key == "" || change.Workflow == workflow
+			if isSelected && !yield(change, err) {
+				return
+			}
+		}
+	}
+}
+
 func changeText(e admin.CacheChange, st screen.Style) string {
-	what := strings.TrimSpace(strings.Join([]string{keyText(e.Key, e.KeyEncoding), e.Workflow, e.Step, e.Detail}, "  "))
+	failure, _, _ := strings.Cut(e.Error, "\n")
+	columns := []string{keyText(e.Key, e.KeyEncoding), e.Workflow, e.Step, cmp.Or(e.Detail, failure)}
+	what := strings.TrimSpace(strings.Join(columns, "  "))
 	at := e.Time.Local().Format(screen.Clock)
 	size := screen.SizeText(int64(e.Size))
 	return st.ByState(e.Op, fmt.Sprintf(changeLine, at, e.Op, screen.Number(e.Seq), e.State, size, what))

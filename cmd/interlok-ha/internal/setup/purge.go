@@ -17,8 +17,8 @@ import (
 
 // stateFile matches the names that an instance writes in its state directory. The user may keep other files there.
 var stateFile = regexp.MustCompile(`^\.?((state|later|progress)\.[01]|cache\.(copy|lock|next|aside(\.\d+)?)|` +
-	`committed|founder|history|home|intact|jobs|left|left\.last|loan|lock|lost|members|node|relied|restored|` +
-	`restoring|token|try|witness)((\.\d+)?\.new)?$`)
+	`committed|founder|history|home|intact|jobs|left|left\.last|loan|lock|lost|members|node|profile|relied|` +
+	`restored|restoring|token|try|witness)((\.\d+)?\.new)?$`)
 
 // purge deletes the state, the command line, the key and the settings that init or join has made for this cluster. The
 // settings go last, because a second run after an error needs them to find the rest. Without --purge it only tells the

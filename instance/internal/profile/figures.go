@@ -1,0 +1,162 @@
+package profile
+
+import (
+	"encoding/binary"
+	"math"
+	"time"
+
+	hdr "github.com/HdrHistogram/hdrhistogram-go"
+)
+
+// These constants define the histograms. They are part of the stored format, which has the counts by their index.
+const (
+	// resolution is the width of the first bins, and longest is the greatest duration, which is about two years.
+	resolution, longest time.Duration = 1 << 4, 1<<56 - 1
+	// digits makes 16 bins between a duration and its double. The middle of a bin is then within 3.2 % of its values.
+	digits = 1
+	// binCount follows from the three values above.
+	binCount = 49 * 16
+)
+
+func newHistogram() *hdr.Histogram { return hdr.New(int64(resolution), int64(longest), digits) }
+
+// totals are the figures that need no histogram.
+type totals struct {
+	runs, failures, duplicates uint64
+	// time is the sum of the durations in nanoseconds. Many runs that sleep for days would overflow a Duration.
+	time float64
+	max  time.Duration
+}
+
+func (t *totals) add(more totals) {
+	t.runs += more.runs
+	t.failures += more.failures
+	t.duplicates += more.duplicates
+	t.time += more.time
+	t.max = max(t.max, more.max)
+}
+
+// figures describes the runs of one row during some time.
+type figures struct {
+	totals
+	// bins has the counts of a histogram of the durations.
+	bins [binCount]int64
+}
+
+// percentiles has a median and a 99th percentile in microseconds. Both are 0 if no run was timed.
+type percentiles struct{ p50, p99 int64 }
+
+func (f *figures) percentiles() percentiles {
+	if f.max == 0 {
+		return percentiles{}
+	}
+
+	h := hdr.Import(&hdr.Snapshot{
+		LowestTrackableValue:  int64(resolution),
+		HighestTrackableValue: int64(longest),
+		SignificantFigures:    digits,
+		Counts:                f.bins[:],
+	})
+	at := func(percent int64) int64 {
+		// The library rounds a rank to the nearest run, and would so miss the slowest one of 60. This rounds it up.
+		count := max(1, h.TotalCount())
+		rank := (count*percent + 99) / 100
+		upper := time.Duration(h.ValueAtPercentile(100 * float64(rank) / float64(count)))
+
+		// The library returns the upper end of a bin, and the middle is nearer to its values.
+		width := max(resolution, time.Duration(1)<<math.Ilogb(float64(max(1, upper-1)))/16)
+		return micros(min(upper-width/2, f.max))
+	}
+	return percentiles{at(50), at(99)}
+}
+
+// micros rounds a duration to microseconds, but not to 0.
+func micros(d time.Duration) int64 { return max(1, d.Round(time.Microsecond).Microseconds()) }
+
+// A cell is the encoding of figures. Each field is a uvarint:
+//
+//	runs, failures, duplicates
+//	the sum of the durations in µs, the longest in ns
+//	P50 and P99 in µs, so that a series needs no histograms
+//	the count of each bin up to the last that has one; a 0 is followed by the number of empty bins that it stands for
+type cell []byte
+
+func (f *figures) encode() (c cell) {
+	p := f.percentiles()
+	sum := uint64(math.Round(f.time / float64(time.Microsecond)))
+	for _, n := range []uint64{f.runs, f.failures, f.duplicates, sum, uint64(f.max), uint64(p.p50), uint64(p.p99)} {
+		c = binary.AppendUvarint(c, n)
+	}
+
+	var empty uint64
+	for _, count := range &f.bins {
+		if count == 0 {
+			empty++
+			continue
+		}
+		if empty > 0 {
+			c = binary.AppendUvarint(append(c, 0), empty)
+			empty = 0
+		}
+		c = binary.AppendUvarint(c, uint64(count))
+	}
+	return c
+}
+
+// maxCount limits the count of a bin in a cell, so that no sum of them overflows.
+const maxCount = 1 << 40
+
+// addCell adds the figures in a cell. It returns their totals and percentiles, and whether the cell is valid.
+func (f *figures) addCell(c cell) (t totals, p percentiles, isValid bool) {
+	r := reader{rest: c}
+	t.runs = r.number()
+	t.failures = r.number()
+	t.duplicates = r.number()
+	t.time = float64(r.number()) * float64(time.Microsecond)
+	t.max = time.Duration(min(r.number(), uint64(longest)))
+	p.p50 = int64(r.number())
+	p.p99 = int64(r.number())
+	f.add(t)
+
+	for bin := uint64(0); len(r.rest) > 0; {
+		switch count := r.number(); {
+		case count == 0:
+			bin += min(r.number(), binCount)
+		case bin >= binCount || count > maxCount:
+			return t, p, false
+		default:
+			f.bins[bin] += int64(count)
+			bin++
+		}
+	}
+	return t, p, !r.isDamaged
+}
+
+// reader reads the fields of a page or a cell. After an error it returns zeros.
+type reader struct {
+	rest      []byte
+	isDamaged bool
+}
+
+func (r *reader) number() uint64 {
+	n, size := binary.Uvarint(r.rest)
+	if size <= 0 {
+		*r = reader{isDamaged: true}
+		return 0
+	}
+
+	r.rest = r.rest[size:]
+	return n
+}
+
+// text reads a length, and then as many bytes.
+func (r *reader) text() (text []byte) {
+	n := r.number()
+	if n > uint64(len(r.rest)) {
+		*r = reader{isDamaged: true}
+		return nil
+	}
+
+	text, r.rest = r.rest[:n], r.rest[n:]
+	return text
+}

@@ -1,0 +1,185 @@
+package codec
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+)
+
+// A trace is a series of items, with the labels first. Numbers and texts are as in a journal. Each item begins with a
+// number, its head, whose two lowest bits are the form. The next two bits are a detail, and the rest is the number n.
+//
+//	form 0   a step whose name the envelope has already: n is 0 for its field Step, and otherwise the place of an
+//	         effect in the journal, from 1
+//	form 1   a step whose name follows in n bytes
+//	form 2   the same, and then the id of an effect as a text
+//	         In these three, the detail is the outcome: 0 none, 1 failed, 2 completed, 3 permanent. Two fields follow:
+//	           began   varint, µs after the end of the step before, or after the envelope's field Started
+//	           took    number, µs
+//	form 3   with the detail 0: the following steps belong to the attempt n before the last one
+//	         with the detail 1: a label, whose name follows in n bytes, and then its value as a text
+//
+// Readers stop at any other item, because later versions may add some.
+const (
+	formKnownName = iota
+	formName
+	formNameAndID
+	formOther
+
+	detailAttempt = 0
+	detailLabel   = 1
+)
+
+// traceHead is the number with which an item of a trace begins.
+type traceHead struct{ form, detail, n uint64 }
+
+func (h traceHead) appendTo(b []byte) []byte {
+	return binary.AppendUvarint(b, h.n<<4|h.detail<<2|h.form)
+}
+
+func (r *reader) traceHead() traceHead {
+	number := r.number()
+	return traceHead{form: number & 3, detail: number >> 2 & 3, n: number >> 4}
+}
+
+// bytes reads n bytes.
+func (r *reader) bytes(n uint64) (b []byte) {
+	if n > uint64(len(r.rest)) {
+		r.rest = nil
+		r.damaged = true
+		return nil
+	}
+
+	b, r.rest = r.rest[:n], r.rest[n:]
+	return b
+}
+
+// appendTrace appends the trace of r, whose last attempt has begun at started, in ms since 1970.
+func appendTrace(b []byte, r *record.Record, started int64) []byte {
+	for _, l := range r.Trace.Labels {
+		b = traceHead{formOther, detailLabel, uint64(len(l.Name))}.appendTo(b)
+		b = appendText(append(b, l.Name...), l.Value)
+	}
+
+	attempt := r.Attempts
+	previousEnd := started * 1000
+	for i := range r.Trace.Timings {
+		t := &r.Trace.Timings[i]
+		if t.Attempt > r.Attempts { // The attempt was withdrawn.
+			break
+		}
+		if t.Attempt != attempt {
+			attempt = t.Attempt
+			b = traceHead{formOther, detailAttempt, uint64(r.Attempts - attempt)}.appendTo(b)
+		}
+
+		b = appendTimingName(b, r, t)
+		b = binary.AppendUvarint(binary.AppendVarint(b, t.Began-previousEnd), uint64(t.Took))
+		previousEnd = t.Began + t.Took
+	}
+	return b
+}
+
+// appendTimingName appends the head of a step's item, and its name unless the record has that elsewhere.
+func appendTimingName(b []byte, r *record.Record, t *record.Timing) []byte {
+	outcome := uint64(slices.Index(actOutcomes[:], t.Outcome))
+	if t.Name == r.Step && t.ID == "" {
+		return traceHead{formKnownName, outcome, 0}.appendTo(b)
+	}
+
+	if r.Kind == record.Delivery {
+		for i := range min(len(r.Effects), record.MaxTimings) {
+			if e := &r.Effects[i]; e.Name == t.Name && e.ID == t.ID {
+				return traceHead{formKnownName, outcome, uint64(i) + 1}.appendTo(b)
+			}
+		}
+	}
+
+	if t.ID == "" {
+		return append(traceHead{formName, outcome, uint64(len(t.Name))}.appendTo(b), t.Name...)
+	}
+	b = append(traceHead{formNameAndID, outcome, uint64(len(t.Name))}.appendTo(b), t.Name...)
+	return appendText(b, t.ID)
+}
+
+// label reads the next item if that is a label.
+func (r *reader) label() (name, value []byte, isLabel bool) {
+	next := *r
+	h := next.traceHead()
+	if h.form != formOther || h.detail != detailLabel {
+		return nil, nil, false
+	}
+
+	name = next.bytes(h.n)
+	value = next.text()
+	*r = next
+	return name, value, !r.damaged
+}
+
+func (r *reader) labels() (all []record.Label) {
+	for name, value, isLabel := r.label(); isLabel; name, value, isLabel = r.label() {
+		all = append(all, record.Label{Name: string(name), Value: string(value)})
+	}
+	return all
+}
+
+// Labels returns the labels of the message.
+func (m *Envelope) Labels() []record.Label { return (&reader{rest: m.trace}).labels() }
+
+// HasLabel reports whether the message has this label. It allocates nothing.
+func (m *Envelope) HasLabel(l record.Label) bool {
+	r := reader{rest: m.trace}
+	for name, value, isLabel := r.label(); isLabel; name, value, isLabel = r.label() {
+		if string(name) == l.Name {
+			return string(value) == l.Value
+		}
+	}
+	return false
+}
+
+// Trace decodes the trace of the message, given the effects of its record. It stops at a damaged item, because a trace
+// must not keep its message from running.
+func (m *Envelope) Trace(effects []record.Effect) (trace record.Trace) {
+	r := reader{rest: m.trace}
+	trace.Labels = r.labels()
+
+	attempt := m.Attempts
+	previousEnd := m.Started * 1000
+	for len(r.rest) > 0 && len(trace.Timings) < record.MaxTimings {
+		h := r.traceHead()
+		t := record.Timing{Outcome: actOutcomes[h.detail], Attempt: attempt}
+		switch {
+		case h.form == formOther && h.detail == detailAttempt:
+			attempt = m.Attempts - uint32(h.n)
+			continue
+		case h.form == formOther, h.form == formKnownName && h.n > uint64(len(effects)):
+			return trace
+		case h.form == formKnownName && h.n == 0:
+			t.Name = m.Step
+		case h.form == formKnownName:
+			t.Name, t.ID = effects[h.n-1].Name, effects[h.n-1].ID
+		default:
+			t.Name = string(r.bytes(h.n))
+		}
+		if h.form == formNameAndID {
+			t.ID = r.string()
+		}
+
+		gap := r.number()
+		t.Began = previousEnd + (int64(gap>>1) ^ -int64(gap&1))
+		t.Took = int64(r.number())
+		if r.damaged {
+			break
+		}
+		previousEnd = t.Began + t.Took
+		trace.Timings = append(trace.Timings, t)
+	}
+	return trace
+}
+
+// TraceSize returns the number of bytes in the encoded trace.
+func (m *Envelope) TraceSize() int { return len(m.trace) }
+
+// DropTrace removes the labels and the times of the steps.
+func (m *Envelope) DropTrace() { m.trace = nil }

@@ -1,0 +1,163 @@
+package ledger
+
+import (
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
+	"github.com/interlok-ha/interlok-ha/internal/message/meter"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+)
+
+// This file times the steps of an attempt. Their times go to the record's trace, and their ends to the profile.
+
+// stepKey identifies a step in progress: an effect by its name and id, and any other step by call.Step.Run.
+type stepKey struct {
+	effect effectName
+	run    string
+}
+
+// timedStep is a step or an effect in progress.
+type timedStep struct {
+	stepKey
+	name, kind string
+	began      time.Time
+	// beginCall is its record.Timing.BeginCall. The trace lacks it if that was full.
+	beginCall uint32
+}
+
+// SetCounter sets who counts the runs and the duplicates. It has to be called before the first session begins.
+func (l *Ledger) SetCounter(c meter.Counter) { l.counter = c }
+
+// VisitRunning visits the attempts in progress, and their steps.
+func (l *Ledger) VisitRunning(visit meter.Visitor) {
+	l.store.Lock()
+	defer l.store.Unlock()
+
+	now := time.Now()
+	for _, r := range l.reservations {
+		visit(meter.OfWorkflow(r.Workflow), now.Sub(r.BeganAt))
+		for _, s := range r.timed {
+			visit(meter.OfStep(r.Workflow, s.name, s.kind), now.Sub(s.began))
+		}
+	}
+}
+
+// countIfDuplicate counts a message that does not begin because it has ended.
+func (l *Ledger) countIfDuplicate(workflow string, answer AnswerState) {
+	if answer == AnswerCompleted || answer == AnswerPermanent || answer == Cancelled {
+		l.counter.Skip(meter.OfWorkflow(workflow))
+	}
+}
+
+// countSkippedEffects counts the effects that an attempt which begins will skip.
+func (l *Ledger) countSkippedEffects(r *reservation) {
+	for i := range r.Effects {
+		if e := &r.Effects[i]; e.State == record.EffectCompleted && !e.Nested {
+			l.counter.Skip(meter.OfStep(r.Workflow, e.Name, record.Producer))
+		}
+	}
+}
+
+// notTimed stands for the duration of an attempt or a step that has no reported end.
+const notTimed time.Duration = -1
+
+// countedTime returns the duration in a call as a counter takes it, where 0 means that it is unknown.
+func countedTime(took time.Duration) time.Duration {
+	if took < 0 {
+		return 0
+	}
+	return max(took, time.Nanosecond)
+}
+
+// countAttempt counts an attempt that ends. The steps that are still in progress count as failed.
+func (l *Ledger) countAttempt(r *reservation, took time.Duration) {
+	for _, s := range r.timed {
+		l.counter.Count(meter.OfStep(r.Workflow, s.name, s.kind), 0, true)
+	}
+	l.counter.Count(meter.OfWorkflow(r.Workflow), countedTime(took), r.Stage() != record.StageDone)
+}
+
+// beginTiming notes the start of a step or an effect. If the trace is full, only an earlier attempt makes room.
+func (r *reservation) beginTiming(key stepKey, name, kind string) {
+	r.timedCalls++
+	now := time.Now()
+	r.timed = append(r.timed, timedStep{key, name, kind, now, r.timedCalls})
+
+	all := r.Trace.Timings
+	switch {
+	case all == nil:
+		all = make([]record.Timing, 0, 4)
+	case len(all) == record.MaxTimings && all[0].Attempt == r.Attempts:
+		return
+	case len(all) == record.MaxTimings:
+		all = slices.Delete(all, 0, 1)
+	}
+
+	t := record.Timing{Name: name, ID: key.effect.id, Began: now.UnixMicro(), Attempt: r.Attempts}
+	t.BeginCall = r.timedCalls
+	r.Trace.Timings = append(all, t)
+}
+
+// endTiming notes the end of a step or an effect, and counts it unless it is withdrawn.
+func (l *Ledger) endTiming(r *reservation, key stepKey, outcome call.Outcome, took time.Duration) {
+	at := slices.IndexFunc(r.timed, func(s timedStep) bool { return s.stepKey == key })
+	if at < 0 {
+		return
+	}
+	s := r.timed[at]
+	r.timed = slices.Delete(r.timed, at, at+1)
+
+	all := r.Trace.Timings
+	i := len(all) - 1
+	for i >= 0 && (all[i].Attempt != r.Attempts || all[i].BeginCall != s.beginCall) {
+		i--
+	}
+
+	if outcome == call.Withdrawn {
+		if i >= 0 {
+			r.Trace.Timings = slices.Delete(all, i, i+1)
+		}
+		return
+	}
+
+	if outcome == call.Unstored { // The effect itself has succeeded.
+		outcome = call.Completed
+	}
+	l.counter.Count(meter.OfStep(r.Workflow, s.name, s.kind), countedTime(took), outcome != call.Completed)
+	if i < 0 {
+		return
+	}
+
+	r.timedCalls++
+	t := &all[i]
+	t.EndCall = r.timedCalls
+	t.Outcome = outcome
+	if took >= 0 {
+		t.Took = max(1, took.Microseconds())
+	}
+
+	// An effect begins only after the commit of its start, and its end is sent at once. The reports of any other step
+	// may wait for a batch, so the earlier of the two estimates is nearer to the truth.
+	if byEnd := s.began.UnixMicro() + time.Since(s.began).Microseconds() - t.Took; key.effect.name != "" || byEnd < t.Began {
+		t.Began = byEnd
+	}
+	keepOrder(all, r.Attempts)
+}
+
+// keepOrder corrects the starts of an attempt's steps for the delay of their reports. The ledger knows how long a step
+// took, but not when it ran. So it moves each step back until it begins before the next one, and ends before the first
+// one whose start was reported after its end.
+func keepOrder(all []record.Timing, attempt uint32) {
+	for i := len(all) - 2; i >= 0 && all[i].Attempt == attempt; i-- {
+		t := &all[i]
+		t.Began = min(t.Began, all[i+1].Began)
+
+		for next := i + 1; next < len(all) && t.EndCall > 0; next++ {
+			if all[next].BeginCall > t.EndCall {
+				t.Began = min(t.Began, all[next].Began-t.Took)
+				break
+			}
+		}
+	}
+}

@@ -1,0 +1,65 @@
+package record
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// These limits apply to the trace of one message.
+const (
+	MaxTimings   = 32  // number of the steps whose times are kept
+	MaxLabels    = 8   // number of its labels
+	MaxLabelText = 100 // bytes of a label's name, and of its value
+)
+
+// Trace has the labels of a message, and the times of its steps. It is only for operators, so the store keeps it in
+// spare memory, which it reclaims before it evicts anything.
+type Trace struct {
+	Labels []Label
+	// Timings lists the steps and effects of the last attempts, in the order of their start.
+	Timings []Timing
+}
+
+// Label is a name and a value by which an operator finds a message.
+type Label struct{ Name, Value string }
+
+// Check returns an error if the label cannot be stored, or cannot be written as NAME=VALUE.
+func (l Label) Check() error {
+	isText := func(s string) bool { return len(s) <= MaxLabelText && utf8.ValidString(s) }
+	switch {
+	case l.Name == "" || strings.Contains(l.Name, "=") || !isText(l.Name):
+		return fmt.Errorf(`the name of the label %.64q must be UTF-8 of 1 to %d bytes, without "="`,
+			l.Name, MaxLabelText)
+	case !isText(l.Value):
+		return fmt.Errorf("the value of the label %q must be UTF-8 of at most %d bytes", l.Name, MaxLabelText)
+	}
+	return nil
+}
+
+// SetLabel adds a label, or replaces the value of the one with its name. It adds none beyond [MaxLabels].
+func (t *Trace) SetLabel(l Label) {
+	if i := slices.IndexFunc(t.Labels, func(known Label) bool { return known.Name == l.Name }); i >= 0 {
+		t.Labels[i] = l
+	} else if len(t.Labels) < MaxLabels {
+		t.Labels = append(t.Labels, l)
+	}
+}
+
+// Timing says when one step or effect has run.
+type Timing struct {
+	// ID is the id of an effect, and otherwise empty.
+	Name, ID string
+	// Outcome is Completed, Failed or Permanent. It is empty if the step runs, or its end is unknown.
+	Outcome Outcome
+	// Began is in µs since 1970, by the clock of the attempt's master. Took is in µs, and 0 if it is not known.
+	Began, Took int64
+	Attempt     uint32
+
+	// BeginCall and EndCall number the starts and ends within an attempt in progress, from 1. They are not stored.
+	BeginCall, EndCall uint32
+}
+
+// Clone returns a trace that shares no memory with t.
+func (t Trace) Clone() Trace { return Trace{slices.Clone(t.Labels), slices.Clone(t.Timings)} }
