@@ -28,6 +28,16 @@ func (l *Ledger) saveSoon(r *reservation) {
 	}
 }
 
+// saveOrShare saves a change that is committed with whatever follows it. Each write contains the whole record, so the
+// change shares a write with the next one if effects are running, or if the message has many.
+func (l *Ledger) saveOrShare(r *reservation) error {
+	if len(r.running) == 0 && r.Entries() <= manyEffects {
+		return l.save(r)
+	}
+	l.saveSoon(r)
+	return nil
+}
+
 // saveDue writes the changes that have waited for half of saveDelay. The others go on waiting, because their next call
 // is likely to save them anyway. saveDue locks the store.
 func (l *Ledger) saveDue() {

@@ -38,7 +38,7 @@ func (l *Ledger) noteUndo(r *reservation, c *call.Undo) Answer {
 	}
 
 	r.flagFollowed("")
-	_ = l.save(r) // The start of the undo writes the record again, and fails in the same way.
+	_ = l.saveOrShare(r) // The start of the undo writes the record again, and fails in the same way.
 	return Answer{}
 }
 

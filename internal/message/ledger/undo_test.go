@@ -1,7 +1,9 @@
 package ledger_test
 
 import (
+	"strconv"
 	"testing"
+	"testing/synctest"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
@@ -29,4 +31,26 @@ func TestUndoWhoseDecisionWasCutOffIsDecidedInItsPlace(t *testing.T) {
 	if r := cluster.Records()[0]; len(r.Undos) != 1 || r.OwedUndo() != "refund" {
 		t.Errorf("the record has the undos %+v, want only refund", r.Undos)
 	}
+}
+
+// Each write contains the whole record, and a handler may decide on all its undos at once.
+func TestManyUndosThatAreDecidedTogetherShareWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := new(memory.Cluster)
+		store := &faultyStore{Store: cluster.Promote(false)}
+		s := ledger.New(store).NewSession()
+		must(s.Call(&call.Begin{Workflow: "orders", Message: "o-17"}))
+		for i := range ledger.MaxEffects {
+			must(s.Call(&call.Undo{Name: "refund", ID: strconv.Itoa(i)}))
+		}
+		must(s.Call(&call.Effect{Name: "refund", ID: "0"}))
+
+		if n := store.writes.Load(); n > 101 {
+			t.Errorf("%d writes, want one for each of the first 100 undos, and one for the others", n)
+		}
+		cluster.Promote(true)
+		if n := len(cluster.Records()[0].Undos); n != ledger.MaxEffects {
+			t.Errorf("the next master finds %d undos, want all", n)
+		}
+	})
 }
