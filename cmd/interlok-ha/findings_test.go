@@ -91,7 +91,8 @@ func TestPastedCommandReachesTheSameCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		all := []admin.Finding{{Remedies: admin.ListOf([]admin.Remedy{{Command: "interlok-ha " + c.line, On: c.on}})}}
+		advice := finding.Describe("", "", "It fails.").Remedy("Look.").Run(c.on, shell.Interlok(shell.Literal(c.line)))
+		all := []admin.Finding{advice.Finding(shell.Target{})}
 		finding.InCluster(all, s.Cluster)
 		finding.Aim(all, func(on string) string { return flagsFor(cmd, s, c.local, on) })
 
