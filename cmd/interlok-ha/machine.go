@@ -95,7 +95,7 @@ func workRefusals(ctx context.Context, p doctor.Machine) []setting.Warning {
 		}
 	}
 
-	_, err := checkWork(ctx, p.Settings, p.Command)
+	_, err := checkWork(ctx, p.Settings, p.Command, foreseeCgroup)
 	if err == nil {
 		return nil
 	}

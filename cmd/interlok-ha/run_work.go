@@ -3,9 +3,12 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -14,6 +17,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/units"
+	"github.com/interlok-ha/interlok-ha/internal/userdir"
 	"github.com/interlok-ha/interlok-ha/internal/workload"
 )
 
@@ -30,7 +34,7 @@ type masterWork struct {
 // the next master's.
 func (a *app) workOf(ctx context.Context, s *config.Settings, command []string) (w masterWork, err error) {
 	w = masterWork{command: command, environ: a.environ}
-	if w.cgroup, err = checkWork(ctx, s, command); err != nil {
+	if w.cgroup, err = checkWork(ctx, s, command, workload.Cgroup.Check); err != nil {
 		return w, err
 	}
 
@@ -41,8 +45,10 @@ func (a *app) workOf(ctx context.Context, s *config.Settings, command []string) 
 }
 
 // checkWork makes the checks of workOf that need no running unit, and so serve `config check` and `doctor` too. It
-// returns the cgroup of the command's containers, if there is one.
-func checkWork(ctx context.Context, s *config.Settings, command []string) (cgroup workload.Cgroup, err error) {
+// returns the cgroup of the command's containers, if there is one. check reports why a cgroup cannot be used.
+func checkWork(
+	ctx context.Context, s *config.Settings, command []string, check func(workload.Cgroup) error,
+) (cgroup workload.Cgroup, err error) {
 	switch {
 	case !s.Election.Candidate: // a witness ignores the units or the cgroup in the shared settings
 		if err = systemd.CheckWitness(ctx, s.Units); err != nil {
@@ -52,7 +58,7 @@ func checkWork(ctx context.Context, s *config.Settings, command []string) (cgrou
 		err = cli.UsageError("both a COMMAND and failover.workload.unit are given, but only one of them can run",
 			"keep one of the two")
 	case len(s.Units) == 0 && s.Workload.Cgroup != "":
-		cgroup, err = containerCgroup(s.Workload.Cgroup)
+		cgroup, err = containerCgroup(s.Workload.Cgroup, check)
 	}
 	return cgroup, err
 }
@@ -85,7 +91,7 @@ func (w *masterWork) useUnits(ctx context.Context, s *config.Settings) error {
 
 // containerCgroup returns the cgroup that failover.workload.cgroup names. It returns an error if the instance could not
 // kill that cgroup, or runs in it.
-func containerCgroup(name string) (cgroup workload.Cgroup, _ error) {
+func containerCgroup(name string, check func(workload.Cgroup) error) (cgroup workload.Cgroup, _ error) {
 	if err := systemd.CheckCgroup2(); err != nil {
 		return cgroup, cli.UsageError("failover.workload.cgroup: its processes could not be ended: "+err.Error(),
 			"boot with systemd.unified_cgroup_hierarchy=1")
@@ -108,17 +114,37 @@ func containerCgroup(name string) (cgroup workload.Cgroup, _ error) {
 	if twin := dockerCgroupfsPath(name); twin != "" && !runsIn(twin) {
 		_, err := os.Stat(systemd.CgroupFolder("system.slice"))
 		// An instance that is not root may have permission for the named cgroup alone.
-		if err == nil && (workload.Cgroup{Dir: systemd.CgroupFolder(twin)}).Check() == nil {
+		if err == nil && check(workload.Cgroup{Dir: systemd.CgroupFolder(twin)}) == nil {
 			cgroup.Twin = systemd.CgroupFolder(twin)
 		}
 	}
 
-	if err := cgroup.Check(); err != nil {
+	if err := check(cgroup); err != nil {
 		return cgroup, cli.UsageError(fmt.Sprintf("failover.workload.cgroup: its processes could not be ended: %v",
 			err),
 			"run the instance as root, as Docker is")
 	}
 	return cgroup, nil
+}
+
+// foreseeCgroup is like [workload.Cgroup.Check], but creates nothing. A cgroup that root has created during a check
+// would be out of reach for an instance of another user.
+func foreseeCgroup(c workload.Cgroup) error {
+	outermostMissing := ""
+	for dir := c.Dir; ; dir = filepath.Dir(dir) {
+		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		outermostMissing = dir
+	}
+
+	switch {
+	case outermostMissing == "":
+		return workload.Cgroup{Dir: c.Dir}.Check()
+	case !userdir.CanCreate(outermostMissing):
+		return fmt.Errorf("this user cannot create %s", outermostMissing)
+	}
+	return nil
 }
 
 // dockerCgroupfsPath returns the cgroup in which Docker's driver cgroupfs puts the containers for the named cgroup.
