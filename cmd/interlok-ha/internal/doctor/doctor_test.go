@@ -93,7 +93,7 @@ func TestWarningsAreNamedAfterTheirSettings(t *testing.T) {
 func TestUnitsAndAddressesAreConfirmedOnlyOnAFitCandidate(t *testing.T) {
 	p := runningMachine(t)
 	p.Settings.Units = []string{"nginx.service"}
-	p.Settings.Network.Addresses = []vip.Address{{Prefix: netip.MustParsePrefix("192.0.2.10/24")}}
+	p.Settings.Network.Addresses = []vip.Address{{Prefix: netip.MustParsePrefix("192.0.2.10/24"), Interface: "lo"}}
 	checks := func() Checks { return append(checksOf(p.addConfigWarnings), p.ExamineStart(t.Context())...) }
 	wantChecks(t, checks(), "ok unit: nginx.service", "ok address")
 
@@ -189,12 +189,12 @@ func TestMissingInterfaceOfAnAddressIsReportedOnce(t *testing.T) {
 	p := runningMachine(t, "failover.address=192.0.2.10/24@nosuch0")
 	t.Setenv("PATH", t.TempDir()) // The firewall of this machine is not examined.
 
-	// A running instance has passed the first check, so only the second one fails.
+	// A running instance may have started before the address was edited.
 	for _, status := range []*admin.Status{p.Status, nil} {
 		p.Status = status
 		cs := checksOf(p.checkAddresses)
-		if hasFailed := cs.Failed() > 0; hasFailed != (status == nil) {
-			t.Errorf("checks with the status %v = %+v, want a failure only without an instance", status, cs)
+		if cs.Failed() != 1 {
+			t.Errorf("checks with the status %v = %+v, want one failure", status, cs)
 		}
 
 		p.addSetupChecks(t.Context(), &cs)
