@@ -124,6 +124,7 @@ func (p Machine) ExamineStart(ctx context.Context) (cs Checks) {
 	}
 
 	p.checkCommand(ctx, &cs)
+	p.checkScripts(ctx, &cs)
 	p.checkState(&cs)
 	p.checkSecrets(ctx, &cs)
 	return cs

@@ -79,6 +79,23 @@ func TestSecretMayBelongToRootAndTheGroupOfTheService(t *testing.T) {
 	}
 }
 
+func TestServiceMustBeAbleToRunItsScripts(t *testing.T) {
+	idsOfNobody(t)
+	script := filepath.Join(ownedFolder(t, 0, 0, 0o755), "notify.sh")
+	if err := os.WriteFile(script, []byte("#!/bin/sh\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+
+	p := runningMachine(t, "failover.notify.command="+script)
+	p.Service = map[string]string{"User": "nobody", "PrivateTmp": "no"}
+	wantChecks(t, p.ExamineStart(t.Context()), "who may not run")
+
+	if err := os.Chmod(script, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	wantChecks(t, p.ExamineStart(t.Context()))
+}
+
 func TestRefusedStateDirectoryNamesTheUser(t *testing.T) {
 	nobody, _ := idsOfNobody(t)
 	service := map[string]string{"User": "nobody"}
