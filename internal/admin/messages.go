@@ -71,7 +71,9 @@ type MessageQuery struct {
 	OrderKey string
 	// Label selects the messages that have exactly this label. It is written as NAME=VALUE.
 	Label string
-	// ExactFirst puts the messages whose whole id is Search before all others in a list.
+	// InLabels makes Search also match a whole label, as NAME=VALUE or as VALUE.
+	InLabels bool
+	// ExactFirst begins a list with the messages whose whole id is Search, and then those that match by a label.
 	ExactFirst bool
 	// After makes a list begin after this place; see [MessagePage].Next.
 	After Cursor

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"syscall"
 	"testing"
 	"time"
@@ -73,6 +74,9 @@ func TestClusterWith100000Messages(t *testing.T) {
 	p.checkPages()
 	p.checkWaitingRun(t, c.Socket(master.Name))
 	p.checkRowsStayCurrent(t, c, master, successor)
+	p.checkLabels()
+	p.checkBars(master.Name, successor.Name)
+	p.checkProfileAcrossMasters(master.Name, successor.Name)
 
 	// Instances that stop gracefully are no longer peers.
 	p.write("token", "")
@@ -180,33 +184,107 @@ func (p *page) checkWaitingRun(t *testing.T, socket string) {
 	p.expect(text+`.replace(/\d{4}-\d\d-\d\d \d\d:\d\d:\d\d/g, "").match(/.*\d:\d\d.*/g)?.join() || ""`, "")
 }
 
-// checkRowsStayCurrent watches a row of a search while its message ends, and the master changes.
-func (p *page) checkRowsStayCurrent(t *testing.T, c *lab.Cluster, master, successor *lab.Instance) {
-	t.Setenv("INTERLOK_HA_SOCKET", c.Socket(master.Name))
+// lateID is the id of an order that one master begins, and the next one completes.
+const lateID = "7d4a4e9b-a1c5-4b6d-9e8f-3f2b8c1e9a71"
+
+// deliverOrder delivers an order to a master. Its last effect has the given outcome.
+func deliverOrder(t *testing.T, socket, id, order string, outcome error) {
+	t.Setenv("INTERLOK_HA_SOCKET", socket)
 	program, err := profiler.Connect(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	deliver := func(id string, outcome error) {
-		_ = program.Workflow("orders").Deliver(t.Context(), id, func(ctx context.Context) error { // The page shows it.
-			_, err := profiler.Effect(ctx, "ship", "", func(context.Context, string) (int, error) { return 1, outcome })
-			return err
+	effect := func(ctx context.Context, name string, takes time.Duration, outcome error) error {
+		_, err := profiler.Effect(ctx, name, "", func(context.Context, string) (int, error) {
+			time.Sleep(takes)
+			return 1, outcome
 		})
+		return err
 	}
-	deliver("late-1", errors.New("no carrier"))
+	err = program.Workflow("orders").Deliver(t.Context(), id, func(ctx context.Context) error {
+		profiler.Label(ctx, "order", order)
+		profiler.Label(ctx, "note", hostile)
+		if err := effect(ctx, "charge", 40*time.Millisecond, nil); err != nil {
+			return err
+		}
+		return effect(ctx, "ship", 80*time.Millisecond, outcome)
+	})
+	if !errors.Is(err, outcome) {
+		t.Fatalf("the delivery of %s has returned %v, want %v", id, err, outcome)
+	}
+}
+
+// checkRowsStayCurrent watches a row of a search while the master changes, and its message ends.
+func (p *page) checkRowsStayCurrent(t *testing.T, c *lab.Cluster, master, successor *lab.Instance) {
 	p.show("messages")
-	p.write("search", "late-")
-	p.see("found", "late-1in-flight")
+	p.write("search", "7d4a")
+	p.see("found-note", "No message was found.")
 
 	// The search is repeated, and finds a new message.
-	deliver("late-2", nil)
-	p.see("found", "late-2done")
+	deliverOrder(t, c.Socket(master.Name), lateID, "42", errors.New("no carrier"))
+	p.see("found", lateID+"in-flight")
 
 	// In a far larger cache, the search would not be due again for a long time.
 	p.eval("search().then(() => nextSearch = Infinity)")
-	deliver("late-1", nil)
 	c.Do("switchover", "--no-wait", "--to", successor.Name, "--instance", master.Name)
-	p.see("found", "late-1done")
+	deliverOrder(t, c.Socket(successor.Name), lateID, "42", nil)
+	p.see("found", lateID+"done")
 	p.see("found-note", "the master is "+successor.Name)
+
+	deliverOrder(t, c.Socket(successor.Name), "newer-42", "420", nil)
+}
+
+// checkLabels finds the late order by its label, although thousands of ids contain the label's value.
+func (p *page) checkLabels() {
+	const firstRows = "[...at('found').rows].slice(0, 2).map((row) => row.cells[0].textContent).join()"
+	p.write("search", "42")
+	p.awaitTrue(firstRows + " === " + quote(lateID+",newer-42"))
+	p.picture("labels")
+
+	p.eval(linkTo(lateID) + ".click()")
+	p.see("message-facts", "Labelsnote="+hostile+" order=42")
+	p.expect("document.images.length", "0")
+
+	p.eval("at('message-facts').querySelector('.labels a:last-child').click()")
+	p.awaitTrue("at('search').value === 'order=42' && " + firstRows + " === " + quote(lateID))
+}
+
+// checkBars measures the chart of the late order.
+func (p *page) checkBars(master, successor string) {
+	p.eval(linkTo(lateID) + ".click()")
+	p.see("trace-rows", "takeover")
+	p.fits()
+	p.picture("takeover")
+	p.size(1280, "light")
+
+	p.eval(`window.chart = [...at("trace-rows").children].slice(1).map((row) => ({
+		name: row.firstChild.textContent, box: row.querySelector(".track i:last-child").getBoundingClientRect(),
+	}))`)
+	p.expect("chart.map(({ name }) => name).join()",
+		fmt.Sprintf("attempt 1 on %s,charge,ship,takeover by %s,attempt 2 on %[2]s,ship", master, successor))
+	p.expect("chart.slice(1).every(({ box }, i) => box.left >= chart[i].box.left - 5)", "true")
+	p.expect("chart[2].box.left >= chart[1].box.right - 5 && chart[5].box.left >= chart[2].box.right", "true")
+
+	// However long the effects took on this machine, their bars have that proportion.
+	const took = `((name) => shown.story.find((e) => e.step === name).tookUs)`
+	proportion := p.number("chart[2].box.width / chart[1].box.width / (" + took + "('ship') / " + took + "('charge'))")
+	isTooNarrow := p.number("Math.min(chart[1].box.width, chart[2].box.width)") <= 4
+	if math.Abs(proportion-1) > 0.05 && !isTooNarrow {
+		p.c.t.Errorf("the bars have %v times the proportion of their steps, want 1", proportion)
+	}
+}
+
+// checkProfileAcrossMasters looks at the figures of the three deliveries, of which one has failed.
+func (p *page) checkProfileAcrossMasters(master, successor string) {
+	p.show("profile")
+	p.see("masters", master+successor)
+	p.awaitTrue("sum(intervalsOf(chosenRow()).map((i) => i.failures)) === 1")
+	p.eval("location.hash = '#/profile?workflow=orders&since=168h'")
+	p.awaitTrue("profiled.workflow && sum(intervalsOf(chosenRow()).map((i) => i.runs)) === 3")
+
+	p.expect("at('profile-step').selectedOptions[0].text", "orders: ship")
+	p.expect("['failures-path', 'p50-path', 'p99-path'].every((id) => at(id).getAttribute('d'))", "true")
+	p.fits()
+	p.picture("two masters")
 }

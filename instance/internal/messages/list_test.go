@@ -203,3 +203,27 @@ func TestPagesListEachMatchOnceAndAnExactIDFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestSearchCoversLabelsOnlyOnRequest(t *testing.T) {
+	m := newMaster(t)
+	for _, o := range []struct{ id, order string }{{"42", "7"}, {"first", "42"}, {"other", "420"}, {"o-42", "8"}} {
+		start := admin.Step{ID: o.id, Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted}
+		start.Labels = map[string]string{"Order": o.order}
+		m.reportStep(start)
+	}
+
+	for _, tt := range []struct {
+		query admin.MessageQuery
+		want  []string
+	}{
+		{admin.MessageQuery{Search: "42", InLabels: true, ExactFirst: true}, []string{"42", "first", "o-42"}},
+		{admin.MessageQuery{Search: "order=42", InLabels: true}, []string{"first"}},
+		{admin.MessageQuery{Search: "customer=42", InLabels: true}, nil},
+		{admin.MessageQuery{Search: "order=42", Deep: true}, nil},
+	} {
+		tt.query.Limit = 10
+		if got := keysOf(m.List(t.Context(), tt.query).Messages); !slices.Equal(got, tt.want) {
+			t.Errorf("the query %+v lists %v, want %v", tt.query, got, tt.want)
+		}
+	}
+}

@@ -74,6 +74,7 @@ func (a *api) listMessages(_ http.ResponseWriter, r *http.Request) (any, error) 
 	params := messageFilters(&q)
 	intParam(params, &q.Limit, "limit", admin.MaxMessages)
 	params.Var(&q.After, "after", "")
+	params.BoolVar(&q.InLabels, "inLabels", false, "")
 	params.BoolVar(&q.ExactFirst, "exactFirst", false, "")
 	if err := readQuery(r, params); err != nil {
 		return nil, err

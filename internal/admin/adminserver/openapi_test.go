@@ -132,8 +132,12 @@ var parameters = map[string]object{
 		"description": "`search` also matches a whole idempotency key, and the errors of effects and steps",
 		"schema":      object{"type": "boolean"},
 	},
+	"inLabels": {
+		"description": "`search` also matches a whole label, as NAME=VALUE or as VALUE",
+		"schema":      object{"type": "boolean"},
+	},
 	"exactFirst": {
-		"description": "the messages whose whole id is `search` come first",
+		"description": "the messages whose whole id is `search` come first, and then those that match by a label",
 		"schema":      object{"type": "boolean"},
 	},
 	"messageAfter": {
@@ -362,7 +366,7 @@ var otherOperations = []operation{
 		params: []string{
 			"messageState", "phase", "workflow", "orderKey", "label", "search", "deep", "olderMs", "newerMs",
 			"messageLimit",
-			"exactFirst", "messageAfter",
+			"inLabels", "exactFirst", "messageAfter",
 		},
 		answers: map[int]any{200: admin.MessagePage{}},
 		tries: []try{

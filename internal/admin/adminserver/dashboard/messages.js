@@ -98,7 +98,7 @@ function drawFound(page) {
   setHidden("next-page", !page?.next, "pages");
 }
 
-// search requests the list. A text is also looked for in idempotency keys, and in the errors of effects and steps.
+// search requests the list. A text is also looked for in labels, idempotency keys, and the errors of steps.
 async function search() {
   const isLast = takeTurn("found"), began = Date.now();
   const { state, ...filters } = listed, hasText = !!filters.search;
@@ -106,7 +106,7 @@ async function search() {
 
   nextSearch = Infinity;
   try {
-    const path = "v1/messages?" + query({ ...fields, deep: hasText, exactFirst: hasText });
+    const path = "v1/messages?" + query({ ...fields, deep: hasText, inLabels: hasText, exactFirst: hasText });
     const page = await ask(path, { timeout: 6 * patience });
     if (!isLast()) return;
     drawFound(page);
