@@ -448,6 +448,9 @@ func (s *Session) applyInDelivery(c call.Call) (Answer, error) {
 	case *call.Renew:
 		a, err := s.renew(r)
 		if c.Commits && a.Left > 0 {
+			if r.saveErr != nil { // The store may accept the record now.
+				l.saveSoon(r)
+			}
 			a = Answer{term: r.term, unsaved: r}
 		}
 		return a, err
@@ -494,11 +497,7 @@ func (l *Ledger) noteEffectEnd(r *reservation, c *call.EffectEnd) error {
 		r.giveUpForResult(c.Error)
 	}
 
-	if len(r.running) == 0 && r.Entries() <= manyEffects { // parallel effects share a write
-		return l.save(r) // the write is committed with whatever follows it
-	}
-	l.saveSoon(r)
-	return nil
+	return l.saveOrShare(r)
 }
 
 // renew returns for how long an attempt may go on, or why it may not.

@@ -1,6 +1,7 @@
 package ledger_test
 
 import (
+	"errors"
 	"strconv"
 	"testing"
 	"testing/synctest"
@@ -53,4 +54,27 @@ func TestManyUndosThatAreDecidedTogetherShareWrites(t *testing.T) {
 			t.Errorf("the next master finds %d undos, want all", n)
 		}
 	})
+}
+
+func TestUndoIsNotRefusedForAWriteThatFailedEarlier(t *testing.T) {
+	cluster := new(memory.Cluster)
+	store := &faultyStore{Store: cluster.Promote(false)}
+	s := ledger.New(store).NewSession()
+	must(s.Call(&call.Begin{Workflow: "orders", Message: "o-17"}))
+	must(s.Call(&call.Effect{Name: "charge"}))
+	store.full.Store(true)
+	s.Post(&call.EffectEnd{Name: "charge", Outcome: call.Completed})
+
+	if _, err := s.Call(&call.Renew{Commits: true}); !errors.Is(err, memory.ErrFull) {
+		t.Errorf("while the store is full, the call before the undo got %v", err)
+	}
+
+	store.full.Store(false)
+	if _, err := s.Call(&call.Renew{Commits: true}); err != nil {
+		t.Errorf("after the store has room again, the call before the undo got %v", err)
+	}
+	cluster.Promote(true)
+	if r := cluster.Records()[0]; !r.Has(record.EffectCompleted) {
+		t.Errorf("the next master finds the effects %+v, want a completed charge", r.Effects)
+	}
 }
