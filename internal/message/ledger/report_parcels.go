@@ -117,9 +117,9 @@ func (l *Ledger) settleParcel(id string, end ending) {
 
 // endParcels ends those parcels of the message "of" that have no outcome yet, as done or as failed. The caller holds
 // the store's lock.
-func (l *Ledger) endParcels(of string, ids []string, IsDone bool) {
+func (l *Ledger) endParcels(of string, ids []string, isDone bool) {
 	failure := parcelAbandoned
-	if IsDone {
+	if isDone {
 		failure = ""
 	}
 	for _, id := range ids {
