@@ -445,7 +445,7 @@ func TestDivergedWorkIsResumedListedOrDropped(t *testing.T) {
 				c.begin("k", "own")
 				c.loseTrack()
 			},
-			outcome{"own in flight", "k=v in flight", 0},
+			outcome{"own in flight", "k=v in flight", 1}, // The value v is lost.
 		},
 		{"the log has a removal", nil, func(c storeCopy) { c.logOp(oplog.OpRemove, "k") }, outcome{"missing", "", 0}},
 		{"the write was never acknowledged", byQuorum, nothing, outcome{"missing", "k=v", 0}},

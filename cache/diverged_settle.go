@@ -1,6 +1,10 @@
 package cache
 
-import "github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+import (
+	"bytes"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+)
 
 // Without a quorum, a former master may have acknowledged changes that the present master lacks. The master settles
 // each by one rule: it applies the change unless it has changed the same key since the two logs diverged. If it has,
@@ -48,16 +52,26 @@ func (c *divergedAdopter) settleDiverged(t *table, o *divergedEntry) bool {
 }
 
 // settleInFlight applies one of the user's entries in flight, if the rule allows that. The entry stays listed until its
-// work is finished. For a message, or a key that this master has changed, reviveDiverged decides.
+// work is finished. For a message, a run, or a key that this master has changed, reviveDiverged decides.
 func (c *divergedAdopter) settleInFlight(t *table, o *divergedEntry) {
-	if merged, _ := c.mergedEntry(t, o); merged != nil || t.encodesMessage(o.key, o.value) {
+	if merged, _ := c.mergedEntry(t, o); merged != nil {
 		return
 	}
 
-	if history := c.historyOf(t, o); history != keyChanged {
+	isMessage := t.encodesMessage(o.key, o.value)
+	if history := c.historyOf(t, o); history != keyChanged && !isMessage {
 		c.writeForDiverged(t, o.key, o.value, o.writtenAt, true)
 		o.appliedAsRecord = t.peek(o.key).recordNumber
 		o.isDoubtful = history == keyMayBeRemoved
+		return
+	}
+
+	// If this master has the key in flight too, its version stays. That only repeats the work of a message. A run can
+	// lose a signal, which nobody sends again. The run's own record stands for its parts.
+	isRun := c.cfg.belongsToRun(o.key) && !c.cfg.hasPartPrefix(o.key)
+	current := t.peek(t.keyOfDiverged(o))
+	if (isRun || !isMessage) && current != nil && current.inFlight && !bytes.Equal(current.value(), o.value) {
+		o.isLost = !o.isUnacknowledged
 	}
 }
 
