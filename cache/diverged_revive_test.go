@@ -207,6 +207,7 @@ func TestWorkOfLongAgoIsOnlyListed(t *testing.T) {
 	for n := range 100 {
 		a.put(fmt.Sprint("later-", n), string(make([]byte, 100_000)))
 	}
+	a.change("forget")
 
 	o := &divergedEntry{divergedID: divergedID{DefaultName, "o-1", Reign{1, InstanceID{9}}},
 		originalRecord: 5, inFlight: true}
