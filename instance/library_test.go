@@ -19,7 +19,8 @@ func TestHandOverFinishesTheMessageInHand(t *testing.T) {
 	c := newCluster(t)
 	a := c.start("a", func(ctx context.Context, m *Master) error {
 		publish := m.Profiler().Producer("publish", profiler.Fence())
-		return m.Profiler().Workflow("orders", profiler.Again()).Do(m.Context(), "o-17", func(in context.Context) error {
+		orders := m.Profiler().Workflow("orders", profiler.Again())
+		return orders.Do(m.Context(), "o-17", func(in context.Context) error {
 			<-ctx.Done()
 			return publish.Do(in, "", func(in context.Context) error { return in.Err() })
 		})

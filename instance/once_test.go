@@ -104,7 +104,9 @@ func TestOnceAfterARestart(t *testing.T) {
 		}
 	}, pauseProof...)
 	defer c.running(n)()
-	once := []admin.Step{{ID: "o-1", Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted, Once: new(true)}}
+	once := []admin.Step{
+		{ID: "o-1", Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted, Once: new(true)},
+	}
 	for run := range 2 {
 		if run > 0 {
 			die <- errors.New("crashed")

@@ -131,7 +131,8 @@ func TestHandOver(t *testing.T) {
 			a.promote(t, 1)
 			b.follow(t, a, 1)
 			p := a.profiler
-			orders, validate, publish := p.Workflow("orders", profiler.Again()), p.Service("validate"), p.Producer("publish")
+			orders := p.Workflow("orders", profiler.Again())
+			validate, publish := p.Service("validate"), p.Producer("publish")
 			ctx := t.Context()
 			broken := errors.New("no stock")
 
@@ -270,7 +271,8 @@ func TestMany(t *testing.T) {
 			a.promote(t, 1)
 			b.follow(t, a, 1)
 			p := a.profiler
-			orders, validate, publish := p.Workflow("orders", profiler.Again()), p.Service("validate"), p.Producer("publish")
+			orders := p.Workflow("orders", profiler.Again())
+			validate, publish := p.Service("validate"), p.Producer("publish")
 			const workers, each = 8, 200
 			var wg sync.WaitGroup
 

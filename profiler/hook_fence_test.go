@@ -17,7 +17,8 @@ func TestRulesOfAFencedStep(t *testing.T) {
 		r.cluster.BeforeCommit = func() error { return errNoQuorum }
 		ctx, _, _ := r.orders.Begin(r.Context(), "o-1")
 		r.wantError(r.p.Service("send", profiler.Fence()).Do(ctx, "", r.never), errNoQuorum)
-		r.wantError(r.p.Workflow("mails", profiler.Fence(), profiler.Again()).Do(r.Context(), "m-1", r.never), errNoQuorum)
+		mails := r.p.Workflow("mails", profiler.Fence(), profiler.Again())
+		r.wantError(mails.Do(r.Context(), "m-1", r.never), errNoQuorum)
 	})
 
 	showRule(t, "its context has the lease, and ends with the step", func(r *rig) {

@@ -34,7 +34,7 @@ func (s story) begin(
 }
 
 func (s story) workflow(ctx context.Context, name string) (context.Context, func(error)) {
-	return s.begin(ctx, profiler.Workflow, name, "order")
+	return s.begin(ctx, profiler.Workflow, name, "order", profiler.Again())
 }
 
 // ship begins the producer.

@@ -154,7 +154,8 @@ func TestOpenAPI(t *testing.T) {
 		{"GET", "/v1/status", ""}, {"GET", "/healthz", ""}, {"GET", "/readyz", ""}, {"GET", "/master", ""}, {"GET", "/slave", ""}, {"OPTIONS", "/leader", ""},
 		{"GET", "/v1/cache", ""}, {"GET", "/v1/cache/FAILOVER_CACHE", ""}, {"GET", "/v1/in-flight", ""}, {"GET", "/v1/cache/FAILOVER_CACHE/m-1", ""},
 		{"GET", "/v1/cache/FAILOVER_CACHE/none", ""}, {"GET", "/v1/cache/none", ""}, {"GET", "/v1/openapi.json", ""},
-		{"POST", "/v1/steps", `{"id":"m-2","kind":"workflow","step":"w","phase":"started","once":false}`}, {"POST", "/v1/steps", `[{"id":"m-2","kind":"workflow","step":"w","phase":"completed"}]`},
+		{"POST", "/v1/steps", `{"id":"m-2","kind":"workflow","step":"w","phase":"started","once":false}`},
+		{"POST", "/v1/steps", `[{"id":"m-2","kind":"workflow","step":"w","phase":"completed"}]`},
 		{"POST", "/v1/drain", `{"force":false}`}, {"POST", "/v1/switchover", `{"to":"nobody"}`}, {"POST", "/v1/maintenance", `{"on":false}`}, {"POST", "/v1/resume", ""},
 	} {
 		r, resp, body := get(t, c, try.method, try.path, try.body)

@@ -64,7 +64,7 @@ func (a *API) lookupForChange(subcommand shell.Literal) nameLookup {
 			return a.findByName(of, source)
 		}
 
-		lines := []string{fmt.Sprintf("%.200q is not the whole id of a message, but these have it as their key:", of.ID)}
+		lines := []string{fmt.Sprintf("%.200q is no whole id, but the key of these messages:", of.ID)}
 		lines = append(lines, listNamed(all, func(f *storedMessage) string {
 			return a.cfg.Target.Print(commandFor(subcommand, of, f.ID))
 		})...)

@@ -17,7 +17,8 @@ func TestStatusNamesDeliveriesThatDoNotGetOn(t *testing.T) {
 	resumed := record.Journal{Sender: record.Sender{Resumed: true}, Tries: record.Tries{Since: long}}
 	repeated := record.Journal{Sender: record.Sender{Source: record.Repeats}, Tries: record.Tries{Since: long}}
 	ordered := record.Journal{Sender: record.Sender{Source: record.Ordered}, Tries: record.Tries{Since: long}}
-	noPartDone := record.Journal{Checkpoints: []*record.Checkpoint{{Name: "send", Last: 1, Open: []record.OpenPart{{1}}}}}
+	firstIsOpen := &record.Checkpoint{Name: "send", Last: 1, Open: []record.OpenPart{{1}}}
+	noPartDone := record.Journal{Checkpoints: []*record.Checkpoint{firstIsOpen}}
 	onePartDone := record.Journal{Checkpoints: []*record.Checkpoint{{Name: "send", Last: 1}}}
 	halfDone := record.Journal{Effects: charged, Tries: record.Tries{Since: long}}
 	request := record.Journal{

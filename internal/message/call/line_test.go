@@ -60,8 +60,8 @@ var examples = map[string]Call{
 
 	`begin-report|delivery=7|workflow="w"|message="m"|stamp="s"|rememberNs=9|instance="east"|once=true|` +
 		`undeclared=true|redelivers=true|payload="AP8="`: &BeginReport{
-		Delivery: 7, Workflow: "w", Message: "m", Stamp: "s", Remember: 9, Instance: "east", Once: true, Undeclared: true,
-		Redelivers: true, Payload: []byte{0, 255},
+		Delivery: 7, Workflow: "w", Message: "m", Stamp: "s", Remember: 9, Instance: "east", Once: true,
+		Undeclared: true, Redelivers: true, Payload: []byte{0, 255},
 	},
 	`publish|delivery=7|name="send"|instance="east"|run="3"|parcel="p"|digest="d"|listed=true|onSlave=true|` +
 		`begun=true`: &Publish{

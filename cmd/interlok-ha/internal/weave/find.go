@@ -261,7 +261,8 @@ func (f *finder) applyDirective(p *Point, words []string, at token.Pos) bool {
 		case repetitions[w] != "":
 			p.Repetition = w
 		default:
-			f.refuse(at, "%s cannot be woven: %q is none of %s, fence, once, again", p.Func, w, strings.Join(kinds, ", "))
+			f.refuse(at, "%s cannot be woven: %q is none of %s, fence, once, again",
+				p.Func, w, strings.Join(kinds, ", "))
 			return false
 		}
 	}

@@ -257,7 +257,7 @@ func ship(ctx context.Context) error { return nil }
 
 func main() {}
 `
-	_, err := tryWeave(t, program(t, source), false, "build")
+	_, err := tryWeave(t, program(t, goMod+source), false, "build")
 
 	const want = "undeclared cannot be woven: it publishes with ship"
 	if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") {
