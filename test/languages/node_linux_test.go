@@ -240,9 +240,12 @@ func shareOrdersWithGo(t *testing.T, dir string) {
 	self, err := os.Executable()
 	must(t, err)
 
+	// The programs find their instance as units of systemd do.
+	must(t, os.WriteFile(dir+"/interlok-ha", []byte("INTERLOK_HA_CLUSTER=x\nINTERLOK_HA_SOCKET="+socket+"\n"), 0o600))
+
 	programs := map[string][]string{"go": {self, orderCommand}, "node": {"node", "order.js"}}
 	run := func(language, id, shipment string) string {
-		words := slices.Concat([]string{"INTERLOK_HA_SOCKET=" + socket}, programs[language], []string{id, shipment})
+		words := slices.Concat([]string{"CREDENTIALS_DIRECTORY=" + dir}, programs[language], []string{id, shipment})
 		return strings.TrimSpace(lab.Do(t, dir, "env", words...))
 	}
 

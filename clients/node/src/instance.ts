@@ -1,7 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { Agent, request } from "node:http";
 import { join } from "node:path";
-import { parseEnv } from "node:util";
 import { parseExactly } from "./values.ts";
 
 /** The answer to the begin or the end of a message or an effect. */
@@ -79,7 +78,7 @@ function findSocket(): string {
 
   const credentials = process.env.CREDENTIALS_DIRECTORY;
   if (!found && credentials && existsSync(join(credentials, "interlok-ha"))) {
-    found = parseEnv(readFileSync(join(credentials, "interlok-ha"), "utf8")).INTERLOK_HA_SOCKET;
+    found = /^INTERLOK_HA_SOCKET=(.*)$/m.exec(readFileSync(join(credentials, "interlok-ha"), "utf8"))?.[1];
   }
 
   if (!found) {
