@@ -1,5 +1,5 @@
-// This service charges and ships orders through the routes under /v1/deliveries. After a takeover, the next master skips
-// what is done. It needs Java 25, and no library:
+// This service charges and ships orders through the routes under /v1/deliveries. After a takeover, the next master
+// skips what is done. It needs Java 25, and no library:
 //
 //   PARTNER=http://127.0.0.1:9000 interlok-ha dev -- java Orders.java
 //   curl -H 'Account: ann' -H 'Idempotency-Key: o-17' -d kettle http://127.0.0.1:8080/orders

@@ -86,8 +86,8 @@ type EffectBegin struct {
 	Name string `json:"name"`
 	// ID distinguishes the effects that have one name, and has up to 200 bytes.
 	ID string `json:"id,omitempty"`
-	// Inside is the number of the call whose function calls this effect. A planned stop still permits such an effect, so
-	// that the one around it can complete.
+	// Inside is the number of the call whose function calls this effect. A planned stop still permits such an effect,
+	// so that the one around it can complete.
 	Inside uint64 `json:"inside,omitempty"`
 }
 
@@ -97,9 +97,9 @@ type EffectEnd struct {
 	Attempt string `json:"attempt"`
 	// Call is the number with which the effect has begun.
 	Call uint64 `json:"call"`
-	// Outcome is "failed" for an error after which the effect may run again, and "permanent" for one that is stored like
-	// a result. It is "interrupted" for any error after the effect's permission has ended. "unstored" says that the
-	// effect has succeeded, but that JSON cannot represent its result.
+	// Outcome is "failed" for an error after which the effect may run again, and "permanent" for one that is stored
+	// like a result. It is "interrupted" for any error after the effect's permission has ended. "unstored" says that
+	// the effect has succeeded, but that JSON cannot represent its result.
 	Outcome Outcome `json:"outcome"`
 	// Value is the result of an effect that has completed, and is null by default. The results of one message can have
 	// 64 KiB together.
@@ -122,15 +122,15 @@ type DeliveryEnd struct {
 
 // DeliveryAnswer is the answer to the begin or the end of a message or an effect.
 type DeliveryAnswer struct {
-	// State is "run" if the handler or the effect may run, and "busy" if another attempt has the message. Otherwise it is
-	// the outcome that is recorded.
+	// State is "run" if the handler or the effect may run, and "busy" if another attempt has the message. Otherwise it
+	// is the outcome that is recorded.
 	State DeliveryState `json:"state"`
 	// Key is the idempotency key of an effect that may run.
 	Key string `json:"key,omitempty"`
 	// ForMs is for how many milliseconds that effect may run, counted from when the request was sent.
 	ForMs int64 `json:"forMs,omitempty"`
-	// Value is the stored value of a message or an effect that had completed before this begin. A message has none if it
-	// has ended without one, or if the cluster remembers only its id.
+	// Value is the stored value of a message or an effect that had completed before this begin. A message has none if
+	// it has ended without one, or if the cluster remembers only its id.
 	Value json.RawMessage `json:"value,omitempty"`
 	// Error is the stored text of an error.
 	Error string `json:"error,omitempty"`

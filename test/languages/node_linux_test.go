@@ -103,7 +103,8 @@ func followGuide(t *testing.T, project string) {
 	}
 
 	path := "PATH=" + filepath.Dir(lab.Binary()) + ":" + os.Getenv("PATH")
-	got := lab.Do(t, project, "env", port, path, "no_proxy=*", "INTERLOK_HA_SOCKET="+c.Socket("a"), "bash", "-ec", script)
+	socket := "INTERLOK_HA_SOCKET=" + c.Socket("a")
+	got := lab.Do(t, project, "env", port, path, socket, "no_proxy=*", "bash", "-ec", script)
 	if !regexp.MustCompile("(?s)" + strings.TrimSpace(want)).MatchString(got) {
 		t.Errorf("the guide's commands print:\n%s\nwant:\n%s", got, want)
 	}

@@ -49,7 +49,7 @@ func startThree(t *testing.T, p *partner, command ...string) (_ *lab.Cluster, ma
 	}
 
 	master = c.Settled(patience)
-	master.WaitStatus("both slaves are in sync", patience, func(s admin.Status) bool { return len(s.Cache.InSync) == 2 })
+	master.WaitStatus("two slaves in sync", patience, func(s admin.Status) bool { return len(s.Cache.InSync) == 2 })
 	return c, master, fmt.Sprintf("http://127.0.0.1:%d/orders", port)
 }
 
@@ -145,7 +145,9 @@ func place(t *testing.T, url, order, body string) string {
 	var last string
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
 		request, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(body))
-		request.Header = http.Header{"Account": {"ann"}, "Idempotency-Key": {order}, "Content-Type": {"application/json"}}
+		request.Header = http.Header{"Account": {"ann"}, "Idempotency-Key": {order}}
+		request.Header.Set("Content-Type", "application/json")
+
 		response, err := http.DefaultClient.Do(request)
 		if err != nil {
 			last = err.Error()

@@ -126,8 +126,8 @@ func TestReference(t *testing.T) {
 	page += "\n## Types\n\nFields in bold are required in a request, and always present in an answer.\n"
 	comments := fieldComments(t, "internal/admin")
 	for _, name := range []string{
-		"DeliveryBegin", "EffectBegin", "EffectEnd", "DeliveryEnd", "DeliveryAnswer", "DeliveryRenewal", "RenewalAnswer",
-		"Step", "Problem",
+		"DeliveryBegin", "EffectBegin", "EffectEnd", "DeliveryEnd", "DeliveryAnswer",
+		"DeliveryRenewal", "RenewalAnswer", "Step", "Problem",
 	} {
 		s := api.Components.Schemas[name]
 		page += "\n### " + name + "\n" + Header("field", "type", "meaning")

@@ -194,7 +194,8 @@ func (a *attempt) permission(c call.Call) (time.Duration, error) {
 	case answer.State == "":
 		return answer.Left, nil
 	case answer.State == ledger.Cancelled:
-		err = &admin.Error{Kind: admin.KindRefused, State: string(ledger.Cancelled), Detail: delivery.ErrCancelled.Error()}
+		detail := delivery.ErrCancelled.Error()
+		err = &admin.Error{Kind: admin.KindRefused, State: string(ledger.Cancelled), Detail: detail}
 	case answer.State == ledger.Full:
 		err = refused(fmt.Sprintf("a message can have %d effects; use a durable workflow", ledger.MaxEffects))
 	default:

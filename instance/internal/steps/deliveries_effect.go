@@ -26,8 +26,8 @@ type effectCall struct {
 	began time.Time
 	// isRunning is true from the call of the ledger that begins the effect to the one that ends it.
 	isRunning bool
-	// refusedInside is why an effect inside this one was refused. This one cannot have an outcome then, because the next
-	// attempt would skip both.
+	// refusedInside is why an effect inside this one was refused. This one cannot have an outcome then, because the
+	// next attempt would skip both.
 	refusedInside error
 }
 

@@ -3,7 +3,6 @@ package steps
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
 	"sync"
@@ -61,12 +60,12 @@ func (w worker) inside(outer, number uint64, name string) string {
 
 // endEffect and end report text as the value or the error, whichever the outcome has.
 func (w worker) endEffect(number uint64, outcome admin.Outcome, text string) string {
-	request := admin.EffectEnd{Attempt: w.name, Call: number, Outcome: outcome, Value: json.RawMessage(text), Error: text}
+	request := admin.EffectEnd{Attempt: w.name, Call: number, Outcome: outcome, Value: []byte(text), Error: text}
 	return textOf(w.deliveries.EndEffect(request))
 }
 
 func (w worker) end(outcome admin.Outcome, text string) string {
-	request := admin.DeliveryEnd{Attempt: w.name, Outcome: outcome, Value: json.RawMessage(text), Error: text}
+	request := admin.DeliveryEnd{Attempt: w.name, Outcome: outcome, Value: []byte(text), Error: text}
 	return textOf(w.deliveries.End(request))
 }
 

@@ -34,7 +34,7 @@ func newContest(t *testing.T, g group, current, released *source) *contest {
 	}
 
 	c.ours = c.startCluster("interlok-ha", current)
-	if released != nil && (g.via != "node" || exists(released.root+"/clients/node")) { // UPGRADE(0.14.0): It lacks that.
+	if released != nil && g.via != "node" { // UPGRADE(0.14.0): That release has no package for Node.js.
 		c.released = c.startCluster("the release", released)
 	}
 	return c

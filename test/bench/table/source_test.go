@@ -111,7 +111,8 @@ func installDBOS(t *testing.T) (python string) {
 func peerInNode(t *testing.T, name string, db postgres) []string {
 	dir := cached(t, "dbos-"+dbosForNode+"-pg-"+pgForNode)
 	if !exists(filepath.Join(dir, "package-lock.json")) {
-		lab.Do(t, ".", "npm", "install", "--no-audit", "--prefix", dir, "@dbos-inc/dbos-sdk@"+dbosForNode, "pg@"+pgForNode)
+		lab.Do(t, ".", "npm", "install", "--no-audit", "--prefix", dir,
+			"@dbos-inc/dbos-sdk@"+dbosForNode, "pg@"+pgForNode)
 	}
 
 	// DBOS rejects a URL without a host, although its parameter host names the socket.

@@ -27,7 +27,9 @@ const sides = {
   async inbox() {
     const { Pool } = createRequire(`${path}/`)("pg");
     const db = new Pool({ connectionString: url, max: 64, idleTimeoutMillis: 0 });
-    await db.query("CREATE TABLE inbox (id text PRIMARY KEY, effects int, result text, done boolean NOT NULL DEFAULT false)");
+    await db.query(
+      "CREATE TABLE inbox (id text PRIMARY KEY, effects int, result text, done boolean NOT NULL DEFAULT false)",
+    );
     const begin = { name: "begin", text: "INSERT INTO inbox (id) VALUES ($1) ON CONFLICT DO NOTHING" };
     const end = { name: "end", text: "UPDATE inbox SET effects = $2, result = $3, done = $4 WHERE id = $1" };
 
