@@ -89,6 +89,9 @@ type EffectBegin struct {
 	// Inside is the number of the call whose function calls this effect. A planned stop still permits such an effect,
 	// so that the one around it can complete.
 	Inside uint64 `json:"inside,omitempty"`
+	// Labels are attached to the message, so that an operator finds it by them. A message keeps 8 labels, whose names
+	// and values have at most 100 bytes each. A name has no "=". Other labels are left out.
+	Labels map[string]string `json:"labels,omitempty"`
 }
 
 // EffectEnd reports how the function of an effect has ended.
@@ -118,6 +121,8 @@ type DeliveryEnd struct {
 	Value json.RawMessage `json:"value,omitempty"`
 	// Error is the text of the error. Its first 2 KiB are stored.
 	Error string `json:"error,omitempty"`
+	// Labels are attached to the message, like those that come with the begin of an effect.
+	Labels map[string]string `json:"labels,omitempty"`
 }
 
 // DeliveryAnswer is the answer to the begin or the end of a message or an effect.

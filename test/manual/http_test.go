@@ -102,8 +102,8 @@ const introduction = "# HTTP API\n\n" +
 	"[only codes, counts and names](../../SECURITY.md#what-a-stranger-reads) |\n" +
 	"| token | a caller with the API token, which is in `failover.admin.token.file` |\n"
 
-// TestReference describes the HTTP API by internal/admin/adminserver/openapi.json, and the fields of some types by their
-// comments in Go.
+// TestReference describes the HTTP API by internal/admin/adminserver/openapi.json, and the fields of some types by
+// their comments in Go.
 func TestReference(t *testing.T) {
 	var api document
 	if err := json.Unmarshal([]byte(read(t, "internal/admin/adminserver/openapi.json")), &api); err != nil {

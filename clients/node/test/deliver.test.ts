@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { request } from "node:http";
 import { test } from "node:test";
 import { setImmediate as yieldToIO } from "node:timers/promises";
-import { deliver, effect, isPermanent, permanent } from "../src/index.ts";
+import { deliver, effect, isPermanent, label, permanent } from "../src/index.ts";
 
 const workflow = "tests";
 
@@ -158,9 +158,22 @@ test("a cancel aborts the signal, and the handler cannot go on", async () => {
 
 test("calls in the wrong place fail", async () => {
   await assert.rejects(effect("charge", () => fail("ran")), /belongs to no message/);
+  assert.throws(() => label("order", 42), /belongs to no message/);
   await assert.rejects(deliver(workflow, undefined as never, () => fail("ran")), /the id has 0 bytes/);
 
   const outer = deliver(workflow, randomUUID(), () => deliver(workflow, "inner", () => fail("ran")).catch(() => {}));
   await assert.rejects(outer, failure("ordinary", /cannot call deliver/));
 });
 
+test("an operator finds a message by its labels", async () => {
+  const id = randomUUID();
+  await deliver(workflow, id, async () => {
+    label("order", 42);
+    label("in=valid", "is left out");
+    await effect("charge", () => label("bank", "first"));
+  });
+
+  for (const selector of ["order=42", "bank=first"]) {
+    assert.match(await operate("GET", `/v1/messages?label=${selector}`), new RegExp(id));
+  }
+});

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -204,6 +206,23 @@ func (a *attempt) permission(c call.Call) (time.Duration, error) {
 	return 0, err
 }
 
+// attachLabels passes labels to the ledger, in the order of their names. As in Go, an invalid label is left out, and
+// fails no message. The caller holds a.mu, and the attempt runs.
+func (a *attempt) attachLabels(labels map[string]string) {
+	t := a.session.tracker
+	for _, name := range slices.Sorted(maps.Keys(labels)) {
+		label := record.Label{Name: name, Value: labels[name]}
+		if err := label.Check(); err != nil {
+			t.deliveries.warnedOfLabel.Do(func() {
+				t.cfg.Log.Warn().Err(err).Str("workflow", a.workflow).
+					Msg("A label is left out, and further ones are not logged")
+			})
+			continue
+		}
+		_, _ = a.call(&call.Label{Delivery: onlyDelivery, Label: label}) // The next call gets the error too.
+	}
+}
+
 // end commits the outcome of the handler. It returns an error if the message needs another attempt although the
 // request says otherwise.
 func (a *attempt) end(request admin.DeliveryEnd) (admin.DeliveryAnswer, error) {
@@ -223,6 +242,7 @@ func (a *attempt) end(request admin.DeliveryEnd) (admin.DeliveryAnswer, error) {
 	}
 
 	return a.once(&a.ending, func() (admin.DeliveryAnswer, error) {
+		a.attachLabels(request.Labels)
 		end, overruled := a.endOf(outcome, request)
 		answer, err := a.call(end)
 		switch {

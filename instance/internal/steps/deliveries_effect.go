@@ -90,7 +90,10 @@ func (a *attempt) beginEffect(request admin.EffectBegin) (admin.DeliveryAnswer, 
 	}
 	a.effects.byNumber[request.Call] = e
 
-	answer, err := a.once(&e.beginning, func() (admin.DeliveryAnswer, error) { return a.startEffect(e) })
+	answer, err := a.once(&e.beginning, func() (admin.DeliveryAnswer, error) {
+		a.attachLabels(request.Labels)
+		return a.startEffect(e)
+	})
 	if isRepeated && answer.State == admin.DeliveryRun {
 		return a.permitAgain(e)
 	}
