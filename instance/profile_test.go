@@ -51,7 +51,8 @@ func TestProfileOutlivesItsMasterAndARestart(t *testing.T) {
 		p, err := api{Node: n}.Profile(t.Context(), time.Now().Add(-time.Hour))
 		var rows []string
 		for _, r := range p.Steps {
-			rows = append(rows, fmt.Sprintf("%s: %d runs, %d failed, %d skipped", r.Kind, r.Runs, r.Failures, r.Duplicates))
+			row := fmt.Sprintf("%s: %d runs, %d failed, %d skipped", r.Kind, r.Runs, r.Failures, r.Duplicates)
+			rows = append(rows, row)
 		}
 		if got := strings.Join(rows, "; "); got != want || err != nil {
 			t.Errorf("the profile on %s is %q, %v, want %q", n.settings.Name, got, err, want)

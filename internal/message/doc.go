@@ -10,6 +10,7 @@
 //	stream    carries a program's calls to the ledger of its instance.
 //	archive   remembers a hash of each id whose record the cache has evicted.
 //	notices   keeps what programs report only for the status, such as a broker that they cannot read.
+//	meter     has what the ledger and the engine of workflows report to the profile.
 //
 // Package mirror connects the ledger with the cache, and has the public view of a message.
 //

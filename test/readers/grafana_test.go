@@ -164,7 +164,8 @@ func TestQueriesOfTheGrafanaDashboardInPrometheus(t *testing.T) {
 	}
 
 	await(`interlok_ha_master{job="stranger"}`, hasPositive)
-	if values, err := query(prometheus, `{job="stranger", workflow="orders", kind!=""}`); err != nil || len(values) > 0 {
+	values, err := query(prometheus, `{job="stranger", workflow="orders", kind!=""}`)
+	if err != nil || len(values) > 0 {
 		t.Errorf("without the token Prometheus gets %d series about steps, error %v; want none", len(values), err)
 	}
 }

@@ -55,7 +55,10 @@ func TestStepsOfADeliveryHaveTheirTimesThroughATakeover(t *testing.T) {
 	deliver(nil)
 
 	names, steps := m.timedSteps("o-1")
-	want := []string{"1 check completed", "1 charge completed", "1 ship in-doubt", "2 check completed", "2 ship completed"}
+	want := []string{
+		"1 check completed", "1 charge completed", "1 ship in-doubt",
+		"2 check completed", "2 ship completed",
+	}
 	if !slices.Equal(names, want) || steps[0].TookUs < 3000 || steps[2].TookUs != 0 || steps[4].TookUs == 0 {
 		t.Errorf("the timed steps are %q, want %q with their durations: %+v", names, want, steps)
 	}

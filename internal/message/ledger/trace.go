@@ -139,7 +139,8 @@ func (l *Ledger) endTiming(r *reservation, key stepKey, outcome call.Outcome, to
 
 	// An effect begins only after the commit of its start, and its end is sent at once. The reports of any other step
 	// may wait for a batch, so the earlier of the two estimates is nearer to the truth.
-	if byEnd := s.began.UnixMicro() + time.Since(s.began).Microseconds() - t.Took; key.effect.name != "" || byEnd < t.Began {
+	byEnd := s.began.UnixMicro() + time.Since(s.began).Microseconds() - t.Took
+	if key.effect.name != "" || byEnd < t.Began {
 		t.Began = byEnd
 	}
 	keepOrder(all, r.Attempts)
