@@ -18,9 +18,9 @@ import (
 // to Produce. If step is nil, the hook does nothing.
 //
 // When an effect, a handler of Deliver or a step of a durable workflow returns, it waits for the records of its context
-// that are still open, and fails if one of those fails. Meanwhile the hook flushes its clients that have
-// kgo.ManualFlushing. A record that has failed earlier does not count, so check its promise. Elsewhere, wait with
-// ProduceSync or Flush before the workflow returns.
+// that are still open, and fails if one of those fails. Meanwhile the hook flushes its clients, so that neither
+// kgo.ProducerLinger nor kgo.ManualFlushing keeps a record back. A record that has failed earlier does not count, so
+// check its promise. Elsewhere, wait with ProduceSync or Flush before the workflow returns.
 //
 // Inside a workflow, each record waits for the commit of its own start, so prefer [Produce] for several records. A hook
 // cannot return an error. If the cluster refuses a record, the hook logs the reason, and the client fails that record
@@ -39,25 +39,21 @@ func NewHook(step *profiler.Step) (kgo.Hook, error) {
 // hook is the result of NewHook. It reports each record that a client produces as a run of step.
 type hook struct {
 	step *profiler.Step
-	// manualClients has a key for each open *kgo.Client with ManualFlushing. A record does not name its client.
-	manualClients sync.Map
+	// clients has a key for each open *kgo.Client with this hook. A record does not name its client.
+	clients sync.Map
 }
 
-// OnNewClient notes a client that sends nothing until it is flushed.
-func (h *hook) OnNewClient(cl *kgo.Client) {
-	if cl.OptValue(kgo.ManualFlushing) == true {
-		h.manualClients.Store(cl, nil)
-	}
-}
+// OnNewClient notes a client.
+func (h *hook) OnNewClient(cl *kgo.Client) { h.clients.Store(cl, nil) }
 
 // OnClientClosed forgets a client.
-func (h *hook) OnClientClosed(cl *kgo.Client) { h.manualClients.Delete(cl) }
+func (h *hook) OnClientClosed(cl *kgo.Client) { h.clients.Delete(cl) }
 
-// flushManualClients makes the clients send their records. The program may flush them only after the function that is
-// waiting for those records.
-func (h *hook) flushManualClients(ctx context.Context) {
+// flushClients makes the clients send their records at once. Otherwise each message would wait for a client's linger,
+// or for a flush that the program calls only after that message.
+func (h *hook) flushClients(ctx context.Context) {
 	var flushes sync.WaitGroup
-	for cl := range h.manualClients.Range {
+	for cl := range h.clients.Range {
 		flushes.Go(func() { _ = cl.(*kgo.Client).Flush(ctx) }) // Each record has its own outcome.
 	}
 	flushes.Wait()
@@ -88,7 +84,7 @@ func (h *hook) OnProduceRecordBuffered(r *kgo.Record) {
 	}
 
 	pending := &pendingRecord{record: r, original: r.Context, topic: r.Topic}
-	pending.send = delivery.BeginSend(pending.original, h.flushManualClients)
+	pending.send = delivery.BeginSend(pending.original, h.flushClients)
 	ctx := context.WithValue(pending.original, pendingRecordKey{}, pending)
 	r.Context, pending.span, pending.refusal = h.step.Begin(delivery.WithoutProducerCheck(ctx), "")
 

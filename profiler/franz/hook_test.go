@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -100,6 +101,21 @@ func TestDeliveryWaitsForItsOpenRecordsAndFailsWithThem(t *testing.T) {
 				t.Errorf("the second delivery gives %v and the offset %d, want %v and 0", err, record.Offset, c.result)
 			}
 		})
+	}
+}
+
+func TestDeliveryDoesNotWaitForTheLingerOfItsRecords(t *testing.T) {
+	p, _ := profilertest.New(t)
+	cl := hookedClient(t, p, cluster(t), kgo.ProducerLinger(time.Minute))
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+
+	err := p.Workflow("orders").Deliver(ctx, "o-17", func(ctx context.Context) error {
+		cl.Produce(context.WithoutCancel(ctx), &kgo.Record{Topic: "out"}, nil)
+		return nil
+	})
+	if err != nil {
+		t.Errorf("the delivery gives %v, want no error", err)
 	}
 }
 
