@@ -79,9 +79,9 @@ func (p *parking) check(info *jetstream.ConsumerInfo) error {
 	if info.NumPending == 0 || !reachesMaxAckPending(len(p.latest), &info.Config) {
 		return nil
 	}
-	return fmt.Errorf("the consumer %s has reached its MaxAckPending of %d with messages that are set aside, and "+
-		"that the stream may delete if they are passed over; retry or cancel them, or raise that limit",
-		info.Name, info.Config.MaxAckPending)
+	return fmt.Errorf("the consumer %s has reached its MaxAckPending of %d with messages that are set aside or "+
+		"held back, and that the stream may delete if they are passed over; do what the status advises for them, "+
+		"or raise that limit", info.Name, info.Config.MaxAckPending)
 }
 
 func reachesMaxAckPending(messages int, c *jetstream.ConsumerConfig) bool {

@@ -103,7 +103,7 @@ func orderedQueueWaitsForGivenUpOrder(s *trial) {
 	s.broker.(*stream).config.MaxAckPending = 1
 	id := giveUpOrder(s, jetstream.WorkQueuePolicy)
 	s.place("next")
-	s.awaitReport(call.Unreadable, "retry or cancel them")
+	s.awaitReport(call.Unreadable, "set aside or held back")
 
 	check(s.t, s.ledger.Retry(id))
 }
