@@ -14,7 +14,7 @@ const maxExact = 1 << 53
 
 // These texts say why a part of a value does not come back, and what the remedy is.
 const (
-	isUnexported = `JSON drops an unexported field; export it, or tag it json:"-"`
+	isUnexported = `JSON drops an unexported field; export it, tag it json:"-", or store only what later steps need`
 	isNotUTF8    = "JSON replaces the bytes of a text that are not UTF-8; convert the text, or store it as a []byte"
 	isRounded    = "an any gets each number back as a float64, which rounds this one; declare the number's type"
 	isBase64     = "an any gets a []byte back as a string in Base64; declare the type []byte"

@@ -70,6 +70,18 @@ func (i *indexed) UnmarshalJSON(b []byte) error {
 	return err
 }
 
+// generated keeps the text from which it was decoded, as the types of some client libraries do.
+type generated struct {
+	ID  string
+	raw string
+}
+
+func (g *generated) UnmarshalJSON(b []byte) error {
+	type plain generated
+	g.raw = string(b)
+	return json.Unmarshal(b, (*plain)(g))
+}
+
 // hiddenLinks is left out by the option omitzero, whatever it contains.
 type hiddenLinks []*node
 
@@ -119,6 +131,7 @@ func TestValueThatChangesIsRefusedWithItsFieldAndRemedy(t *testing.T) {
 		"unexported":          {check(map[string][]money{"secret": {{}, {1999}}}), "[][].cents", isUnexported},
 		"unexported in any":   {check([]any{money{1999}}), "[].cents", isUnexported},
 		"beside the caches":   {check(protobuf{1, 1, 1999}), ".hidden", isUnexported},
+		"a library's copy":    {check(generated{"a", `{ "ID": "a" }`}), ".raw", "store only what later steps need"},
 		"pointer method":      {check(struct{ Price Cents }{1999}), ".Price", needsPointer},
 		"pointer method, map": {check(&map[string]Cents{"secret": 1999}), "[]", needsPointer},
 		"big.Int as a value":  {check(struct{ N big.Int }{*big.NewInt(1999)}), ".N.abs", needsPointer},
