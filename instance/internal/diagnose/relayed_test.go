@@ -45,3 +45,11 @@ func TestMastersSourceIsNoProblemOfASlave(t *testing.T) {
 		t.Errorf("the slave has the problems %v, want none", got)
 	}
 }
+
+func TestUndeclaredWorkflowIsAProblemAtOnce(t *testing.T) {
+	f := well()
+	f.Undeclared = []admin.Finding{{Code: admin.ProblemUndeclared, Of: "orders", Text: "it may not publish"}}
+	if got := f.Status().Problems; len(got) != 1 {
+		t.Errorf("the status has the problems %v, want that of the workflow", got)
+	}
+}

@@ -93,6 +93,8 @@ type Ledger struct {
 	// committingReports is like committing for reported messages.
 	committingReports atomic.Int32
 	producerWaits     producerWaits
+	// undeclared has the result of [Ledger.UndeclaredWorkflows].
+	undeclared atomic.Value
 	// stopsWorkload is the argument of [Ledger.SetStopCheck]. It may be nil.
 	stopsWorkload func() bool
 	// counter is the argument of [Ledger.SetCounter].
@@ -108,8 +110,6 @@ type Ledger struct {
 	isSaveTimed  bool                    // whether a timer will call saveDue
 	room         room                    // the bodies of replies and the failed records that may be dropped first
 	endedUnseen  map[string]uint64       // by key, the term in which Resume has ended an unseen message
-	// undeclared has the workflows that have tried to publish without declaring what a repeated id means.
-	undeclared map[string]bool
 	// puts counts the puts of a user's entries that are in progress, by their key.
 	puts map[string]int
 	// unwrittenReports counts the new reported messages that wait for the timer of saveSoon.
@@ -130,7 +130,6 @@ type Ledger struct {
 // New returns a Ledger whose first term has begun.
 func New(s Store) *Ledger {
 	l := &Ledger{store: s, reservations: map[string]*reservation{}, resumers: map[string]int{}}
-	l.undeclared = map[string]bool{}
 	l.puts = map[string]int{}
 	l.counter = meter.Discard{}
 	l.archive, _ = s.(Archive)
@@ -161,7 +160,6 @@ func (l *Ledger) Open() {
 
 	l.stopping = false
 	l.room = room{}
-	clear(l.undeclared)
 	l.index.reset()
 	l.term.Or(1) // an odd number means that a term is in progress
 }
@@ -178,6 +176,7 @@ func (l *Ledger) End() {
 		r.interrupt(ErrNotMaster)
 	}
 	clear(l.reservations)
+	l.setUndeclared(nil)
 }
 
 // leaseLeft returns for how long the given term is sure to last, or 0 if this instance is not master in that term.

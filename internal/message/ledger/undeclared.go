@@ -1,10 +1,10 @@
 package ledger
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // Some programs repeat an id on purpose, and for others a repeated id is a duplicate. So a workflow may publish only if
@@ -22,7 +22,7 @@ func (l *Ledger) noteDeclaration(r, replaced *reservation, c *call.BeginReport) 
 	inherits := replaced != nil && replaced.Workflow == c.Workflow && !replaced.report.isUndeclared
 	r.report.isUndeclared = c.Undeclared && !inherits
 	if !r.report.isUndeclared {
-		delete(l.undeclared, c.Workflow)
+		l.setUndeclared(record.WithoutName(l.UndeclaredWorkflows(), c.Workflow))
 	}
 }
 
@@ -32,9 +32,7 @@ func (l *Ledger) refusesProducer(r *reservation, c *call.Publish) bool {
 	if !r.report.isUndeclared {
 		return false
 	}
-	if len(l.undeclared) < maxUndeclared {
-		l.undeclared[r.Workflow] = true
-	}
+	l.setUndeclared(record.WithName(l.UndeclaredWorkflows(), r.Workflow, maxUndeclared))
 
 	if !c.Begun {
 		r.report.wasRefused = true
@@ -44,16 +42,22 @@ func (l *Ledger) refusesProducer(r *reservation, c *call.Publish) bool {
 }
 
 // UndeclaredWorkflows returns the workflows that have tried to publish without a declaration, and have not begun with
-// one since. They are sorted by name.
+// one since. It takes no lock, so that the status never waits for the store. The result must not be changed.
 func (l *Ledger) UndeclaredWorkflows() []string {
-	l.store.Lock()
-	defer l.store.Unlock()
-	return slices.Sorted(maps.Keys(l.undeclared))
+	workflows, _ := l.undeclared.Load().([]string)
+	return workflows
+}
+
+// setUndeclared replaces the list of those workflows. The caller holds the store's lock.
+func (l *Ledger) setUndeclared(workflows []string) {
+	if !slices.Equal(workflows, l.UndeclaredWorkflows()) {
+		l.undeclared.Store(workflows)
+	}
 }
 
 // ForgetUndeclared empties the result of [Ledger.UndeclaredWorkflows], for an operator who acknowledges it.
 func (l *Ledger) ForgetUndeclared() {
 	l.store.Lock()
 	defer l.store.Unlock()
-	clear(l.undeclared)
+	l.setUndeclared(nil)
 }
