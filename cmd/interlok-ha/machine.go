@@ -59,7 +59,10 @@ func (a *app) inspectMachine(
 	}
 
 	a.askInstance(ctx, &p)
-	p.Warnings = slices.Concat(instance.CheckHere(s), aboutWitness, checkUnits(ctx, s, file), workRefusals(ctx, p))
+	p.Warnings = slices.Concat(instance.CheckHere(s), aboutWitness, checkUnits(ctx, s), workRefusals(ctx, p))
+	if !p.BypassesService() {
+		p.Warnings = append(p.Warnings, checkRightToAddresses(ctx, s, file)...)
+	}
 	return p, nil
 }
 

@@ -115,8 +115,19 @@ func (p Machine) Examine(ctx context.Context) (cs Checks) {
 	return append(cs, p.checkPeers(ctx)...)
 }
 
+// BypassesService reports whether the instance runs without the service of the package. Something else has started it
+// then, so the service's user and sandbox say nothing about its next start.
+func (p Machine) BypassesService() bool {
+	runs := p.Status != nil || p.StatusError != nil
+	return runs && p.Service != nil && p.Service["ActiveState"] != "active"
+}
+
 // ExamineStart runs the checks of the next start that depend on the service and its user. `config check` runs them too.
 func (p Machine) ExamineStart(ctx context.Context) (cs Checks) {
+	if p.BypassesService() {
+		p.Service, p.Command = nil, nil
+	}
+
 	s := p.Settings
 	isAboutAddress := func(w setting.Warning) bool { return checkOfSetting(w.Key) == "address" }
 	if len(s.Network.Addresses) > 0 && s.Election.Candidate && !slices.ContainsFunc(p.Warnings, isAboutAddress) {

@@ -87,7 +87,10 @@ func TestServiceMustBeAbleToRunItsScripts(t *testing.T) {
 	}
 
 	p := runningMachine(t, "failover.notify.command="+script)
-	p.Service = map[string]string{"User": "nobody", "PrivateTmp": "no"}
+	p.Service = map[string]string{"User": "nobody", "PrivateTmp": "no", "ActiveState": "inactive"}
+	wantChecks(t, p.ExamineStart(t.Context())) // Something else has started the instance, perhaps as root.
+
+	p.Service["ActiveState"] = "active"
 	wantChecks(t, p.ExamineStart(t.Context()), "who may not run")
 
 	if err := os.Chmod(script, 0o755); err != nil {

@@ -26,9 +26,6 @@ var serviceStateHome = "/var/lib"
 func (p Machine) checkState(cs *Checks) {
 	nearest := nearestExisting(p.Settings.StateDir)
 	runs := p.Status != nil || p.StatusError != nil
-	if runs && p.Service["ActiveState"] != "active" { // something else has started it, perhaps as another user
-		p.Service = nil
-	}
 
 	// If the settings name a directory that no running instance uses yet, the service must be able to create and write
 	// it at its next start.

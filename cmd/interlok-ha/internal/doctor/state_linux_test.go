@@ -54,9 +54,8 @@ func TestFormerStateDirectory(t *testing.T) {
 		if err = errors.Join(err, os.Chmod(filepath.Dir(home), 0o755)); err != nil {
 			t.Fatal(err)
 		}
-		var cs Checks
 		tt.patient.Settings = s
-		tt.patient.checkState(&cs)
+		cs := tt.patient.ExamineStart(t.Context())
 		if got := append(cs, Check{})[0]; got.Result != tt.want {
 			t.Errorf("%s: %+v, want %q", name, got, tt.want)
 		}
@@ -75,8 +74,8 @@ func TestStateDirectoryOfRoot(t *testing.T) {
 	}
 	service := map[string]string{"User": "nobody", "ActiveState": "inactive"}
 	for status, want := range map[*admin.Status]int{nil: 1, {}: 0} {
-		var cs Checks
-		Machine{Settings: &config.Settings{StateDir: dir}, Service: service, Status: status}.checkState(&cs)
+		p := Machine{Settings: &config.Settings{StateDir: dir}, Service: service, Status: status}
+		cs := p.ExamineStart(t.Context())
 		if len(cs) != want || cs.Failed() != want {
 			t.Errorf("running: %v, and the checks are %+v", status != nil, cs)
 		}
