@@ -63,6 +63,7 @@ func TestSecretMayBelongToRootAndTheGroupOfTheService(t *testing.T) {
 		failures int
 	}{
 		{"nobody", 0, group, 0o640, 0},
+		{"nobody", 0, 54321, 0o640, 0},
 		{"nobody", 0, group, 0o600, 1},
 		{"nobody", 0, 0, 0o640, 1},
 		{"nobody", 12345, group, 0o640, 1},
@@ -70,9 +71,9 @@ func TestSecretMayBelongToRootAndTheGroupOfTheService(t *testing.T) {
 	} {
 		var cs Checks
 		p := runningMachine(t)
-		p.Service = map[string]string{"User": c.user}
+		p.Service = map[string]string{"User": c.user, "SupplementaryGroups": "54321"}
 		p.checkSecrets(t.Context(), &cs)
-		p.checkOwner(&cs, "key", ownedFolder(t, c.uid, c.gid, c.mode))
+		p.checkOwner(t.Context(), &cs, "key", ownedFolder(t, c.uid, c.gid, c.mode))
 		if cs.Failed() != c.failures {
 			t.Errorf("checks with %+v = %+v, want %d failures", c, cs, c.failures)
 		}
