@@ -59,6 +59,7 @@ func (a *app) inspectMachine(
 	}
 
 	a.askInstance(ctx, &p)
+	p.LocateScripts()
 	p.Warnings = slices.Concat(instance.CheckHere(s), aboutWitness, checkUnits(ctx, s), workRefusals(ctx, p))
 	if !p.BypassesService() {
 		p.Warnings = append(p.Warnings, checkRightToAddresses(ctx, s, file)...)

@@ -100,6 +100,24 @@ func TestServiceMustBeAbleToRunItsScripts(t *testing.T) {
 	wantChecks(t, p.ExamineStart(t.Context()))
 }
 
+func TestScriptsAreFoundFromTheFolderOfTheService(t *testing.T) {
+	for _, c := range []struct{ state, dir, script, want string }{
+		{"active", "/srv/shop", "./check.sh", "/srv/shop/check.sh"},
+		{"active", "!/srv/shop", "bin/check.sh", "/srv/shop/bin/check.sh"},
+		{"active", "", "./check.sh", "/check.sh"},
+		{"active", "/srv/shop", "curl", "curl"},
+		{"active", "/srv/shop", "/bin/true", "/bin/true"},
+		{"inactive", "/srv/shop", "./check.sh", "./check.sh"},
+	} {
+		p := runningMachine(t, "failover.health.command="+c.script)
+		p.Service = map[string]string{"ActiveState": c.state, "WorkingDirectory": c.dir}
+		p.LocateScripts()
+		if got := p.Settings.Health.Command[0]; got != c.want {
+			t.Errorf("the script with %+v = %q", c, got)
+		}
+	}
+}
+
 func TestRefusedStateDirectoryNamesTheUser(t *testing.T) {
 	nobody, _ := idsOfNobody(t)
 	service := map[string]string{"User": "nobody"}
