@@ -324,12 +324,5 @@ func (p *page) faults(origin string) (list []string) {
 // logEntry is a line in the browser's console.
 type logEntry struct{ Level, Text, URL string }
 
-// isFault reports whether the line shows a fault of the page. Only a master has a profile, and the page cannot know
-// that the master has gone since the last status. It shows the refusal or the timeout, and the browser logs it too.
-func (e logEntry) isFault() bool {
-	lacksMaster := strings.Contains(e.Text, "status of 409") || strings.Contains(e.Text, "status of 504")
-	if lacksMaster && strings.HasSuffix(e.URL, "/v1/profile") {
-		return false
-	}
-	return e.Level == "error" || e.Level == "warning"
-}
+// isFault reports whether the line shows a fault of the page.
+func (e logEntry) isFault() bool { return e.Level == "error" || e.Level == "warning" }
