@@ -152,7 +152,9 @@ func (d desk) checkConfirmation() {
 	d.eval("at('orders-box').open = true")
 	for _, id := range []string{"cancel", "drain", "switchover"} {
 		if id != "cancel" {
+			// The section about the cache appears later than the view, and would move the button from under the mouse.
 			d.show("cluster")
+			d.see("caches", "Memory")
 		}
 		d.eval("setQuestion(null), at(" + quote(id) + ").scrollIntoView()")
 		d.doubleClick(id)
