@@ -1,10 +1,14 @@
 package mirror
 
 import (
+	"errors"
 	"fmt"
 	"runtime"
 	"slices"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 )
 
 // strand lets an inherited message fail.
@@ -56,6 +60,34 @@ func TestStrandedMessageIsListedByEachMasterUntilItIsCleared(t *testing.T) {
 	if after, _ := b.Get("acknowledged"); after.Updated != before.Updated || after.Epoch != 1 || after.Delivered() {
 		t.Errorf("the acknowledgement has changed %+v to %+v", before, after)
 	}
+}
+
+func TestStrandedMessageStaysListedIfItsNextAttemptIsRefused(t *testing.T) {
+	a := start(t, "a", func(cfg *cache.Config) { cfg.MaxInFlight = 1 })
+	a.promote(t, 1)
+	must(t, a.cache.AwaitSlaves(t.Context())) // Until then, each listing searches the cache again.
+	a.strand(t, "o-1")
+	a.report(t, "takes-the-room", beginAgain)
+	a.wantStranded(t, "o-1")
+
+	session := a.ledger.NewSession()
+	defer session.Close()
+	if _, err := session.Call(&call.BeginReport{Workflow: "orders", Message: "o-1"}); !errors.Is(err, cache.ErrFull) {
+		t.Fatalf("the next attempt gets %v, want ErrFull", err)
+	}
+	a.wantStranded(t, "o-1")
+}
+
+func TestStrandedMessageIsListedInACacheWithoutReplication(t *testing.T) {
+	a := start(t, "a", func(cfg *cache.Config) {
+		cfg.Caches = []cache.Spec{{Name: cache.DefaultName, Eternal: true, LocalPuts: true, LocalUpdates: true}}
+	})
+	a.promote(t, 1)
+	must(t, a.cache.AwaitSlaves(t.Context()))
+	a.wantStranded(t) // This is the term's only search.
+
+	a.strand(t, "o-1")
+	a.wantStranded(t, "o-1")
 }
 
 func TestStrandedMessagesOutlastEvictionWithinTheirShare(t *testing.T) {

@@ -119,6 +119,9 @@ func (s *Session) beginReport(c *call.BeginReport) (Answer, error) {
 	if err := l.saveStart(r, isNew); err != nil {
 		return Answer{}, err
 	}
+	if last.Stage() != record.StageNew { // The attempt continues that record, which now needs no operator.
+		l.index.remove(last.Key)
+	}
 	if replaces {
 		l.countAsWritten(held)
 		l.countAttempt(held, notTimed)
@@ -184,8 +187,6 @@ func (l *Ledger) claimID(c *call.BeginReport) (last record.Record, isNew bool, _
 	case last.Kind == record.UsersEntry, delivery.Differ(c.Stamp, last.Stamp):
 		return record.Record{}, false, nil
 	}
-
-	l.index.remove(last.Key)
 	return last, false, nil
 }
 
@@ -352,7 +353,7 @@ func (l *Ledger) endReport(r *reservation, c *call.End) (a Answer, _ error) {
 	}
 
 	err := l.save(r)
-	if err == nil && p.Stranded {
+	if isSaved := err == nil || errors.Is(err, ErrUnreplicated); isSaved && p.Stranded {
 		l.index.update(&r.Record, 0)
 	}
 	if !mayBePublished || c.Outcome == call.Interrupted {
