@@ -38,7 +38,7 @@ func TestOwedUndoIsShownAndNeverDropped(t *testing.T) {
 	wantPart(t, d.Now, `owes the undo "refund"`)
 	wantPart(t, d.Effects, "State:completed Undo:true")
 	if text := fmt.Sprintf("%+v", d); strings.Contains(text, "(undo)") {
-		t.Errorf("a mark is shown in %s", text)
+		t.Errorf("the stored name of an undo is shown in %s", text)
 	}
 
 	m.clockOffset = 2 * stuck.StallTime

@@ -4,9 +4,9 @@
 //
 // The ledger never runs a handler, because the source of a message decides when to deliver it again.
 //
-// Start reading at stage.go, which has the life of a message, and at [Session.Apply]. testdata/rules states each rule
-// with an example. An embedded program calls its session directly, and any other sends the calls as lines of the stream
-// of steps (remote.go).
+// Start reading at record/stage.go, which has the life of a message, and at [Session.Apply]. testdata/rules states each
+// rule with an example. An embedded program calls its session directly, and any other sends the calls as lines of the
+// stream of steps (remote.go).
 package ledger
 
 import (
