@@ -20,7 +20,7 @@ const changeLine = "%-12s  %-6s  %8v  %-9s  %9s  %s"
 func (in *Inspector) cacheWatchCmd() *cobra.Command {
 	var from, prefix, workflow string
 	cmd := in.cacheCommand(&cobra.Command{
-		Use:   "watch [--cache NAME] [--prefix TEXT] [--workflow NAME] [--from POSITION]",
+		Use:   "watch [--prefix TEXT] [--workflow NAME] [--from POSITION]",
 		Short: "Print changes of the cache as they happen",
 		Long: `Print each change of the cache as it happens, until interrupted. With -o json
 each line is a JSON object.
