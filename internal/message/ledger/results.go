@@ -1,10 +1,6 @@
 package ledger
 
-import (
-	"slices"
-
-	"github.com/interlok-ha/interlok-ha/internal/message/record"
-)
+import "github.com/interlok-ha/interlok-ha/internal/message/record"
 
 // progress returns what a further attempt builds on. The result shares nothing that the ledger changes later.
 func (r *reservation) progress() (p Progress) {
@@ -28,9 +24,7 @@ func (r *reservation) progress() (p Progress) {
 
 	for _, stored := range r.Checkpoints {
 		if stored.Unreadable == nil {
-			checkpoint := *stored
-			checkpoint.Open = slices.Clone(stored.Open)
-			p.Checkpoints = append(p.Checkpoints, checkpoint)
+			p.Checkpoints = append(p.Checkpoints, stored.Clone())
 		}
 	}
 	return p

@@ -51,6 +51,13 @@ func (o OpenPart) LastDigest() uint64 { return cmp.Or(o[1], o[2]) }
 // MayChange reports whether the part may begin with another item.
 func (o OpenPart) MayChange() bool { return o[1] == AnyItem || o[2] != 0 }
 
+// Clone returns a checkpoint whose parts can change without changing those of p.
+func (p *Checkpoint) Clone() Checkpoint {
+	clone := *p
+	clone.Open = slices.Clone(p.Open)
+	return clone
+}
+
 // Find returns the position of a part in Open.
 func (p *Checkpoint) Find(number uint64) (at int, isOpen bool) {
 	return slices.BinarySearchFunc(p.Open, number, func(o OpenPart, n uint64) int { return cmp.Compare(o.Number(), n) })
