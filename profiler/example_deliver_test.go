@@ -126,8 +126,8 @@ func ExamplePermanent() {
 	// Output:
 	// checking
 	// true no such customer
-	// true no such customer (this error is stored, and the handler has not run;
-	// for another try, run interlok-ha messages retry --workflow orders o-17)
+	// true no such customer: this error is stored, and the handler has not run;
+	// for another try, run interlok-ha messages retry --workflow orders o-17
 }
 
 func ExampleLabel() {
