@@ -25,7 +25,7 @@ func Label(ctx context.Context, name, value string) {
 
 	m := around.message
 	label := record.Label{Name: name, Value: value}
-	if err := label.Check(); err != nil {
+	if err := m.noteLabel(label); err != nil {
 		if p := m.shard.profiler; !p.warnedOfLabel.Swap(true) {
 			p.warn("profiler: " + err.Error() + "; it is left out, and further ones are not logged")
 		}
@@ -39,4 +39,15 @@ func Label(ctx context.Context, name, value string) {
 	case m.record != nil:
 		m.record.post(&call.Label{Delivery: m.record.number, Label: label})
 	}
+}
+
+// noteLabel returns why the ledger would leave a label out. The ledger cannot say so, because Label awaits no answer.
+func (m *message) noteLabel(label record.Label) error {
+	m.shard.mu.Lock()
+	defer m.shard.mu.Unlock()
+
+	if m.labelled == nil {
+		m.labelled = new(record.Trace)
+	}
+	return m.labelled.SetLabel(label)
 }

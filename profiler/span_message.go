@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"sync/atomic"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // message numbers the steps of one attempt of a message for the plugins, and leads them to its state in the ledger.
@@ -29,6 +31,7 @@ type message struct {
 	mute         bool             // whether the plugins have missed its start; then they receive none of its steps
 	ended        bool             // whether its workflow has ended
 	stepFailures map[*Step]uint16 // how often each step failed with this message; nil: no step has failed
+	labelled     *record.Trace    // has the labels of this attempt; nil if there are none
 
 	innerWorkflows int           // counts the running inner workflows that keep the message in flight
 	postponed      *postponedEnd // nil unless its workflow has returned before those

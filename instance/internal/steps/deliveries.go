@@ -17,8 +17,6 @@ import (
 // after admin.MaxSilence without a request. The ledger then treats the attempt like that of a Go program that has died.
 type Deliveries struct {
 	tracker *Tracker
-	// warnedOfLabel logs the first label that is left out.
-	warnedOfLabel sync.Once
 
 	mu sync.Mutex // mu guards attempts.
 	// attempts has the attempts by their names. One that has ended stays until it expires, so that its end can be sent

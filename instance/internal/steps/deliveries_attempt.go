@@ -206,20 +206,14 @@ func (a *attempt) permission(c call.Call) (time.Duration, error) {
 	return 0, err
 }
 
-// attachLabels passes labels to the ledger, in the order of their names. As in Go, an invalid label is left out, and
-// fails no message. The caller holds a.mu, and the attempt runs.
+// attachLabels passes labels to the ledger, in the order of their names. As in Go, a label that is left out fails no
+// message. The caller holds a.mu, and the attempt runs.
 func (a *attempt) attachLabels(labels map[string]string) {
 	t := a.session.tracker
 	for _, name := range slices.Sorted(maps.Keys(labels)) {
-		label := record.Label{Name: name, Value: labels[name]}
-		if err := label.Check(); err != nil {
-			t.deliveries.warnedOfLabel.Do(func() {
-				t.cfg.Log.Warn().Err(err).Str("workflow", a.workflow).
-					Msg("A label is left out, and further ones are not logged")
-			})
-			continue
-		}
-		_, _ = a.call(&call.Label{Delivery: onlyDelivery, Label: label}) // The next call gets the error too.
+		label := call.Label{Delivery: onlyDelivery, Label: record.Label{Name: name, Value: labels[name]}}
+		answer, _ := a.call(&label) // The next call gets the error too.
+		t.warnOfLabel(answer.Warning)
 	}
 }
 

@@ -94,8 +94,19 @@ func (t *Tracker) attachLabels(m *openMessage, st *admin.Step) {
 
 	for _, name := range slices.Sorted(maps.Keys(st.Labels)) {
 		label := call.Label{Delivery: m.number, Label: record.Label{Name: name, Value: st.Labels[name]}}
-		_, _ = t.session.Apply(&label) // The other calls of the message get the error too.
+		answer, _ := t.session.Apply(&label) // The other calls of the message get the error too.
+		t.warnOfLabel(answer.Warning)
 	}
+}
+
+// warnOfLabel logs why the ledger has left a label out, unless why is empty.
+func (t *Tracker) warnOfLabel(why string) {
+	if why == "" {
+		return
+	}
+	t.warnedOfLabel.Do(func() {
+		t.cfg.Log.Warn().Str("reason", why).Msg("A label is left out, and further ones are not logged")
+	})
 }
 
 // nextNumber returns a number for a message or a step. The caller holds t.mu.

@@ -426,7 +426,9 @@ func (s *Session) applyInDelivery(c call.Call) (Answer, error) {
 
 	switch c := c.(type) {
 	case *call.Label:
-		r.Trace.SetLabel(c.Label)
+		if err := r.Trace.SetLabel(c.Label); err != nil {
+			return Answer{Warning: err.Error()}, nil // A label must not fail its message.
+		}
 		l.saveSoon(r)
 		return Answer{}, nil
 	case *call.StepEnd:

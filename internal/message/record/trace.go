@@ -38,13 +38,22 @@ func (l Label) Check() error {
 	return nil
 }
 
-// SetLabel adds a label, or replaces the value of the one with its name. It adds none beyond [MaxLabels].
-func (t *Trace) SetLabel(l Label) {
-	if i := slices.IndexFunc(t.Labels, func(known Label) bool { return known.Name == l.Name }); i >= 0 {
-		t.Labels[i] = l
-	} else if len(t.Labels) < MaxLabels {
-		t.Labels = append(t.Labels, l)
+// SetLabel adds a label, or replaces the value of the one with its name. It returns an error if it leaves the label
+// out, because that is invalid or beyond [MaxLabels].
+func (t *Trace) SetLabel(l Label) error {
+	if err := l.Check(); err != nil {
+		return err
 	}
+
+	switch i := slices.IndexFunc(t.Labels, func(known Label) bool { return known.Name == l.Name }); {
+	case i >= 0:
+		t.Labels[i] = l
+	case len(t.Labels) < MaxLabels:
+		t.Labels = append(t.Labels, l)
+	default:
+		return fmt.Errorf("the label %q is beyond the %d labels that a message keeps", l.Name, MaxLabels)
+	}
+	return nil
 }
 
 // Timing says when one step or effect has run.
