@@ -9,7 +9,9 @@ type Flow struct {
 }
 
 // OnMessage processes one customer order: it calls each service and then the producer, which publishes the
-// result. It stops at the first error.
+// result. It stops at the first error. The word once refuses an order that is done.
+//
+//profiler:step orders workflow once
 func (f *Flow) OnMessage(ctx context.Context, o *Order) (err error) {
 	for _, s := range f.Services {
 		if err := s.DoService(ctx, o); err != nil {

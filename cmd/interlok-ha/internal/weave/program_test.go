@@ -132,6 +132,15 @@ func TestSameProgram(t *testing.T) {
 	}
 }
 
+// The example calls its producer through an interface, so the build cannot tell that its workflow publishes.
+func TestWorkflowOfTheExampleHasOnce(t *testing.T) {
+	points := weaveFor(t, example, false, "build", ".").Points
+	i := slices.IndexFunc(points, func(p *Point) bool { return p.Kind == "workflow" })
+	if i < 0 || points[i].Repetition != "once" {
+		t.Error("the example has no workflow with the word once, so an instance would refuse its producer")
+	}
+}
+
 // TestTrimmedPaths: -trimpath means the same for woven files.
 func TestTrimmedPaths(t *testing.T) {
 	if !*full {
