@@ -12,6 +12,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/test/bench/internal/rig"
 	"github.com/interlok-ha/interlok-ha/test/bench/table/internal/turn"
+	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
 var (
@@ -49,6 +50,8 @@ func TestTable(t *testing.T) {
 	var released *source
 	if *release != "" {
 		released = newSource(t, *release)
+		// UPGRADE(0.14.0): The weave of that release refuses the word again.
+		lab.Do(t, released.dir, "sed", "-i", "s/ workflow again$/ workflow/", "table/internal/woven/main.go")
 	}
 
 	var report report
