@@ -1,6 +1,10 @@
 package cache
 
-import "github.com/interlok-ha/interlok-ha/internal/message/archive"
+import (
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/archive"
+)
 
 // Without a quorum, a network partition can leave two masters, each of which writes its own archive of evicted message
 // ids. Afterwards the remaining master merges the two. A note is an entry of the archive that says for how long a
@@ -25,16 +29,21 @@ func (c *core) mergedArchiveEntry(a *table, o *divergedEntry) []byte {
 	return o.value
 }
 
-// wouldArchive reports whether the archive would remember a diverged entry of the default cache after its eviction.
-func (c *core) wouldArchive(o *divergedEntry) bool {
+// wouldArchive reports whether the archive would remember a diverged entry of the default cache after its eviction: for
+// the workflow that has written it last, and for any that has completed the same id before.
+func (c *core) wouldArchive(o *divergedEntry) (forLast, forEarlier bool) {
 	if c.summarize == nil || o.table != DefaultName {
-		return false
+		return false, false
+	}
+
+	expiry := c.local.tableNamed(DefaultName).expiresAt(&entry{writtenAt: o.writtenAt, usedAt: o.writtenAt})
+	isRetained := func(item archive.Item) bool {
+		retention, hasRoom := c.local.catalog().RetentionOf(bytesOf(item.Workflow), o.writtenAt, expiry)
+		return hasRoom && retention.Until > c.now()
 	}
 
 	item, ok := c.summarize(o.value)
-	expiry := c.local.tableNamed(DefaultName).expiresAt(&entry{writtenAt: o.writtenAt, usedAt: o.writtenAt})
-	retention, hasRoom := c.local.catalog().RetentionOf(bytesOf(item.Workflow), o.writtenAt, expiry)
-	return ok && hasRoom && retention.Until > c.now()
+	return ok && isRetained(item), slices.ContainsFunc(item.Others, isRetained)
 }
 
 // lastArchived returns the number of the last record that has written the id to the archive, or 0 if the archive lacks
@@ -51,5 +60,10 @@ func (c *core) lastArchived(id string) (n uint64) {
 // wouldBeForgotten reports whether the limits of t would have removed every trace of a finished diverged entry by now.
 // Such an entry must not displace a newer message.
 func (c *core) wouldBeForgotten(t *table, o *divergedEntry) bool {
-	return t.hasEvictedMessage && o.writtenAt < t.newestEvictedFinishedAt && !c.wouldArchive(o)
+	if !t.hasEvictedMessage || o.writtenAt >= t.newestEvictedFinishedAt {
+		return false
+	}
+
+	forLast, forEarlier := c.wouldArchive(o)
+	return !forLast && !forEarlier
 }

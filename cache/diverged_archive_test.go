@@ -98,6 +98,9 @@ func TestMessageOlderThanAnEvictedOneIsMergedOnlyIfTheArchiveWouldKeepIt(t *test
 	summarizer := func(archivable bool) archive.Summarizer {
 		return func([]byte) (archive.Item, bool) { return archive.Item{Workflow: "orders"}, archivable }
 	}
+	onlyEarlierWorkflow := func([]byte) (archive.Item, bool) {
+		return archive.Item{Others: []archive.Item{{Workflow: "orders"}}}, false
+	}
 
 	for _, tt := range []struct {
 		name       string
@@ -111,6 +114,8 @@ func TestMessageOlderThanAnEvictedOneIsMergedOnlyIfTheArchiveWouldKeepIt(t *test
 		{"a promise covers it", 101, true, summarizer(true), 0, "done"},
 		{"the promised time is over", 101, true, summarizer(true), 2 * time.Hour, "missing"},
 		{"such a value is never archived", 101, true, summarizer(false), 0, "missing"},
+		{"an earlier workflow needs the id", 101, true, onlyEarlierWorkflow, 0, "done"},
+		{"the time of the earlier workflow is over", 101, true, onlyEarlierWorkflow, 2 * time.Hour, "missing"},
 		{"there is no summarizer", 101, true, nil, 0, "missing"},
 		{"the default time covers it", 101, false, summarizer(true), 0, "done"},
 	} {

@@ -60,8 +60,10 @@ func (c *divergedAdopter) mayHaveCompleted(t *table, o *divergedEntry) bool {
 
 	// The archive would have the id of completed work. It keeps nothing of a run that another one waits for.
 	isAwaited := c.cfg.Awaited != nil && c.cfg.Awaited(o.key)
-	if !c.cfg.Quorum && !isAwaited && c.wouldArchive(o) {
-		return c.lastArchived(o.key) > 0
+	if !c.cfg.Quorum && !isAwaited {
+		if forLast, _ := c.wouldArchive(o); forLast {
+			return c.lastArchived(o.key) > 0
+		}
 	}
 
 	if t.hasEvictedMessage {
