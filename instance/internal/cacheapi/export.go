@@ -35,8 +35,8 @@ func (a API) export(name string, visit func(string, *cache.Entry) bool) error {
 	return nil
 }
 
-// BeginPut is like Put, but does not wait for the commit. It returns a function that waits, or nil if the put was
-// skipped.
+// BeginPut is like Put, but does not wait for the commit. It returns a function that waits. It serves imports,
+// which keep the cluster's version of a run, so it skips any other version and returns nil.
 func (a API) BeginPut(
 	ctx context.Context, name, key string, value []byte, inFlight bool,
 ) (func(context.Context) error, error) {
@@ -44,7 +44,10 @@ func (a API) BeginPut(
 	if err != nil {
 		return nil, err
 	}
-	if keep, err := wouldReplaceRun(n, key, value); keep {
+	if err := checkKeepsRun(n, key, value); err != nil {
+		if isRunRecord(value) {
+			return nil, nil
+		}
 		return nil, err
 	}
 

@@ -10,22 +10,22 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
-// wouldReplaceRun reports whether a put must be skipped, because it would replace the record of a workflow's run. If
-// the new value is such a record too, it comes from an import. Storing it would make completed steps run again, so the
-// put is skipped without an error. For any other value, wouldReplaceRun also returns an error.
-func wouldReplaceRun(n *cache.Named, key string, value []byte) (bool, error) {
+// checkKeepsRun returns an error if a put would replace the record of a workflow's run. That includes another version
+// of the same run, which could make completed steps run again.
+func checkKeepsRun(n *cache.Named, key string, value []byte) error {
 	if !strings.HasPrefix(key, codec.RunPrefix) && !codec.IsNoteKey(key) {
-		return false, nil
+		return nil
 	}
 	if old, ok := n.Message(key); !ok || !isRunRecord(old.Value) || !n.Replaces(key, value) {
-		return false, nil
+		return nil
 	}
 
+	advice := "choose a key that does not begin with flow/ or flow-part/"
 	if isRunRecord(value) {
-		return true, nil
+		advice = "no other version may replace a run, because its steps could run again; " +
+			"send the signals again that the run lacks, or cancel it again"
 	}
-	return true, apierror.New(admin.KindRefused, fmt.Sprintf("the key %q belongs to a run of a workflow", key),
-		"choose a key that does not begin with flow/ or flow-part/")
+	return apierror.New(admin.KindRefused, fmt.Sprintf("the key %q belongs to a run of a workflow", key), advice)
 }
 
 // isRunRecord reports whether a value of the cache is the record of a workflow's run.

@@ -18,10 +18,16 @@ func TestPutDoesNotSetARunBack(t *testing.T) {
 		b, _ := mirror.Message{ID: key, State: state, Payload: []byte(codec.FlowMark)}.MarshalBinary()
 		return b
 	}
-	for _, state := range []mirror.State{mirror.Done, mirror.InFlight} {
-		if err := a.Put(t.Context(), cache.DefaultName, key, run(state), state == mirror.InFlight); err != nil {
-			t.Fatal(err)
-		}
+	if err := a.Put(t.Context(), cache.DefaultName, key, run(mirror.Done), false); err != nil {
+		t.Fatal(err)
+	}
+
+	older := run(mirror.InFlight)
+	if err := a.Put(t.Context(), cache.DefaultName, key, older, true); admin.KindOf(err) != admin.KindRefused {
+		t.Errorf("the put of another version returns %v, want a refusal", err)
+	}
+	if wait, err := a.BeginPut(t.Context(), cache.DefaultName, key, older, true); wait != nil || err != nil {
+		t.Errorf("the import of another version is not skipped; its error is %v", err)
 	}
 	if err := a.Put(t.Context(), cache.DefaultName, key, []byte("x"), false); admin.KindOf(err) != admin.KindRefused {
 		t.Errorf("a plain value in the place of a run: %v", err)
