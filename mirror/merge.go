@@ -5,6 +5,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
@@ -21,7 +22,7 @@ func Merge(current, diverged []byte) (merged []byte, inFlight bool) {
 		return nil, false
 	}
 	if theirs.Flow() {
-		return mergeRuns(current, diverged, theirs.State), false
+		return mergeRuns(current, diverged, &theirs)
 	}
 
 	if current == nil {
@@ -54,22 +55,26 @@ func Merge(current, diverged []byte) (merged []byte, inFlight bool) {
 	return ours.withCompletionsOf(&theirs, current)
 }
 
-// mergeRuns chooses between two records of a run, of which the diverged one has the given state. That one is taken only
+// mergeRuns chooses between two records of a run, of which theirs is the decoded diverged one. That one is taken only
 // if it is done, and the master has no record. The master's record stands for both if it is done, or has ended in the
-// same way. Otherwise the result is nil.
-func mergeRuns(current, diverged []byte, state State) []byte {
-	if current == nil && state == Done {
-		return diverged
+// same way. If both are unfinished, it does so if it lacks only steps, which the master runs itself. Otherwise the
+// result is nil.
+func mergeRuns(current, diverged []byte, theirs *Message) (merged []byte, inFlight bool) {
+	if current == nil && theirs.State == Done {
+		return diverged, false
 	}
 
 	ours, err := Unmarshal(current)
-	if err != nil || !ours.Flow() || state == InFlight {
-		return nil
+	switch {
+	case err != nil || !ours.Flow():
+	case theirs.State == InFlight:
+		if ours.State == InFlight && codec.HasRequestsOf(ours.Payload, theirs.Payload) {
+			return current, true
+		}
+	case ours.State == Done || ours.State == theirs.State:
+		return current, false
 	}
-	if ours.State == Done || ours.State == state {
-		return current
-	}
-	return nil
+	return nil, false
 }
 
 // supersedes compares two versions of a message from the sides of a split. It reports whether the workflow that is
