@@ -40,7 +40,7 @@ func lateEffect(m notices.Mistake) *finding.Draft {
 		"The effect %.64q never runs, because it is called too late in the workflow %.64q.", m.Effect, m.Workflow).
 		Explain("The service began this step in the background, after it had reported the work as done.").
 		Explain("That happened to the message %.200q at %s, and perhaps to others.", m.ID, timestamp(m.At)).
-		Remedy("Ask the developer to make the handler wait for its goroutine, or to start a durable workflow.").
+		Remedy("Ask the developer to make the handler wait for each effect, or to start a durable workflow.").
 		Remedy("Do the missing work by hand, because a message that is done does not run again.")
 }
 
