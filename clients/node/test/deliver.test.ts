@@ -132,8 +132,8 @@ test("a result that JSON would change gives the message up", async () => {
   for (const [value, text] of cases) {
     const id = randomUUID();
     const handler = (): Promise<unknown> => effect("read", () => value).catch(() => "ignored");
-    await assert.rejects(deliver(workflow, id, handler), failure("permanent", text));
-    await assert.rejects(deliver(workflow, id, () => fail("ran again")), failure("permanent", text));
+    await assert.rejects(deliver(workflow, id, handler), failure("ordinary", text));
+    await assert.rejects(deliver(workflow, id, () => fail("ran again")), failure("ordinary", text));
   }
 });
 

@@ -150,6 +150,10 @@ func answerOf(answer *ledger.Answer, err error) (admin.DeliveryAnswer, error) {
 		}
 		return done, nil
 	case ledger.AnswerPermanent:
+		// Its effects may have run, and only another delivery can finish it after a retry. So the source must keep it.
+		if answer.SetAside {
+			return admin.DeliveryAnswer{}, refused("the message waits for an operator: " + answer.Error)
+		}
 		return admin.DeliveryAnswer{State: admin.DeliveryPermanent, Error: answer.Error}, nil
 	case ledger.Cancelled:
 		return admin.DeliveryAnswer{State: admin.DeliveryPermanent, Error: delivery.ErrCancelled.Error()}, nil

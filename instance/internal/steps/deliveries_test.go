@@ -237,7 +237,12 @@ func TestResultsBeyondTheLimitGiveTheMessageUp(t *testing.T) {
 		second.wants(second.begin(), "run")
 		second.wants(second.effect(1, "more"), permits("more"))
 		second.wants(second.endEffect(1, "completed", half), `refused: the effect "more" has run, but…`)
-		second.wants(second.end("completed", ""), "permanent given up, because a result cannot be stored…")
+
+		// The effect has run, so the source must neither drop the message nor report it as rejected.
+		const waits = "refused: the message waits for an operator: given up, because a result cannot be stored…"
+		second.wants(second.end("completed", ""), waits)
+		third := worker{first.rig, "third"}
+		third.wants(third.begin(), waits)
 	})
 }
 
