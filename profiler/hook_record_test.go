@@ -92,7 +92,7 @@ func TestRulesOfAProducer(t *testing.T) {
 
 	showRule(t, "it sends each time that it is called, and finds its message by the id too", func(r *rig) {
 		commits := r.countCommits()
-		r.orders.Begin(r.Context(), "o-1")
+		_, _, _ = r.orders.Begin(r.Context(), "o-1")
 		for range 2 {
 			r.equal(r.p.Producer("ship").Do(context.Background(), "o-1", forbidden), errRan)
 		}

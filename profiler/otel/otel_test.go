@@ -199,7 +199,7 @@ func TestLost(t *testing.T) {
 	flow := r.Workflow("orders")
 	r.flush(t)
 	for i := range 3 {
-		flow.Begin(t.Context(), fmt.Sprint("m", i))
+		_, _, _ = flow.Begin(t.Context(), fmt.Sprint("m", i))
 		r.flush(t)
 	}
 	if got := len(r.rec.Ended()); got != 1 || r.plugin.messages.Len() != 2 {
@@ -220,11 +220,11 @@ func TestMessageThatBeganFirstIsEvictedEvenIfItIsActive(t *testing.T) {
 	flow := r.Workflow("orders")
 	first, _, _ := flow.Begin(t.Context(), "first")
 	r.flush(t)
-	flow.Begin(t.Context(), "second")
+	_, _, _ = flow.Begin(t.Context(), "second")
 	r.flush(t)
-	r.Service("check").Begin(first, "first")
+	_, _, _ = r.Service("check").Begin(first, "first")
 	r.flush(t)
-	flow.Begin(t.Context(), "third")
+	_, _, _ = flow.Begin(t.Context(), "third")
 	r.flush(t)
 	equal(t, r.lines(t), "orders messaging.message.id=first interlok.lost=true",
 		"orders/check messaging.message.id=first interlok.lost=true")

@@ -17,7 +17,7 @@ import (
 func TestAdviceWithoutQuorum(t *testing.T) {
 	if isCommand() {
 		p := openProfiler(t)
-		p.Workflow("orders").Begin(t.Context(), "left")
+		_, _, _ = p.Workflow("orders").Begin(t.Context(), "left")
 		_ = p.Workflow("orders", profiler.Once()).Do(t.Context(), "last", succeed)
 		os.Exit(0)
 	}
