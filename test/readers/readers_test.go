@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -98,7 +99,9 @@ func get(t *testing.T, c *http.Client, method, path, body string) (*http.Request
 func TestMetrics(t *testing.T) {
 	c := master(t)
 	var text []byte
-	for end := time.Now().Add(10 * time.Second); !bytes.Contains(text, []byte(`step="quick"`)) && time.Now().Before(end); {
+	// The plugin gets its events through a queue, so its figures come later than those of the profile.
+	ofPlugin := regexp.MustCompile(`(?m)^interlok_ha_steps_total\{.*step="quick"`)
+	for end := time.Now().Add(10 * time.Second); !ofPlugin.Match(text) && time.Now().Before(end); {
 		_, resp, b := get(t, c, "GET", "/metrics", "")
 		if text = b; resp.StatusCode != 200 {
 			t.Fatalf("/metrics has the status %d, want 200: %s", resp.StatusCode, b)
