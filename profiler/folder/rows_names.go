@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -107,7 +108,7 @@ func (s *nameSet) isHeader(cells []string) bool {
 		}
 	}
 
-	isValue := func(cell string) bool { return isNumber(cell) && s.find(cell) == "" }
+	isValue := func(cell string) bool { return numberPattern.MatchString(cell) && s.find(cell) == "" }
 	return hasTwo && hasWord && !slices.ContainsFunc(cells, isValue)
 }
 
@@ -129,10 +130,9 @@ func (s *nameSet) find(cell string) string {
 	return name
 }
 
-// isNumber reports whether a cell has a digit and no letter, as "-1.234,50 €" and "02.03.2026" have.
-func isNumber(cell string) bool {
-	return strings.ContainsFunc(cell, unicode.IsDigit) && !strings.ContainsFunc(cell, unicode.IsLetter)
-}
+// numberPattern matches a cell with a digit and no letter but that of an exponent, such as "-1.234,50 €",
+// "02.03.2026" and "2.5E+01".
+var numberPattern = regexp.MustCompile(`^\PL*\p{Nd}([eE][+-]\d)?\PL*$`)
 
 // foldName returns the same text for names that differ only in their letter case, or in what [trimName] removes. Some
 // letters, such as the Greek sigma, have two forms in lower case.

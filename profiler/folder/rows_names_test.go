@@ -30,6 +30,7 @@ func TestSecondHeaderIsNoRow(t *testing.T) {
 			{"numbers that are names", "item,price,1,2\nitem,1,2,x\n", []string{"line 2: a second header"}},
 			{"one name twice", first + "Item,item,old\npot,5,\n", []string{"cup|4", "Item|item", "pot|5"}},
 			{"names beside a number", first + "Note,\"-2,50 €\",Item\n", []string{"cup|4", "Note|-2,50 €"}},
+			{"names beside an exponent", first + "Note,2.5E+01,Item\n", []string{"cup|4", "Note|2.5E+01"}},
 			{"a new name with a digit", first + "item,price,Option 1\npot,5,\n", ended},
 		})
 	}
