@@ -31,7 +31,7 @@ void postOrder(HttpExchange exchange) throws IOException {
     String id = URLEncoder.encode(account, StandardCharsets.UTF_8) + "/" + key;
     String order = new String(exchange.getRequestBody().readAllBytes(), StandardCharsets.UTF_8);
     try {
-        String result = new Attempt().deliver("orders", id, attempt -> {
+        String result = new Attempt().deliver("orders", id, order, attempt -> {
             String receipt = attempt.effect("charge", k -> callPartner("charge", order, k));
             attempt.effect("ship", k -> callPartner("ship", order + " " + receipt, k));
             return receipt;
@@ -84,9 +84,13 @@ class Attempt {
     private final String name = UUID.randomUUID().toString();
     private int lastCall;
 
-    /** Calls the handler unless the message has ended, and returns its value. That is null if none is stored. */
-    String deliver(String workflow, String id, Work<Attempt> handler) throws Exception {
-        String begun = post("begin", "\"workflow\":" + quote(workflow) + ",\"id\":" + quote(id));
+    /**
+     * Calls the handler unless the message has ended, and returns its value. That is null if none is stored. It throws
+     * Permanent if the id was used with other content.
+     */
+    String deliver(String workflow, String id, String content, Work<Attempt> handler) throws Exception {
+        String message = "\"workflow\":" + quote(workflow) + ",\"id\":" + quote(id);
+        String begun = post("begin", message + ",\"content\":" + quote(content));
         if (!field(begun, "state").equals("run")) {
             return resultOf(begun, field(begun, "value"));
         }

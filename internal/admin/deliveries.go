@@ -73,6 +73,11 @@ type DeliveryBegin struct {
 	Workflow string `json:"workflow"`
 	// ID is the id of the message, and has up to 700 bytes.
 	ID string `json:"id"`
+	// Content is any JSON that has to be equal in all attempts, such as the body of a request, or a digest of a large
+	// one. White space, escapes and the order of an object's members do not count. Only a fingerprint is stored. Once
+	// the message has begun an effect or has ended, other content gets the state "permanent", and changes nothing. An
+	// attempt without this field is not compared.
+	Content json.RawMessage `json:"content,omitempty"`
 }
 
 // EffectBegin requests the permission to run an effect.
@@ -128,7 +133,7 @@ type DeliveryEnd struct {
 // DeliveryAnswer is the answer to the begin or the end of a message or an effect.
 type DeliveryAnswer struct {
 	// State is "run" if the handler or the effect may run, and "busy" if another attempt has the message. Otherwise it
-	// is the outcome that is recorded.
+	// is the outcome that is recorded, or "permanent" if the id was used with other content.
 	State DeliveryState `json:"state"`
 	// Key is the idempotency key of an effect that may run.
 	Key string `json:"key,omitempty"`

@@ -46,6 +46,9 @@ func TestJavaThroughAKill(t *testing.T) {
 			t.Errorf("the response is %q, want %q", got, receiptOf("o-17"))
 		}
 	}
+	if got := place(t, url, "o-17", "laptop"); !strings.Contains(got, "other content") {
+		t.Errorf("the response to another order with the same key is %q, want a refusal", got)
+	}
 	wantOnlyShipmentRepeated(t, p, "o-17")
 }
 

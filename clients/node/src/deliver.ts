@@ -49,8 +49,16 @@ const scopes = new AsyncLocalStorage<{ attempt: Attempt; inside?: number }>();
  *
  * If the error is permanent ({@link isPermanent}), stop delivering the message. After any other error, deliver it
  * again. The handler then runs from its beginning, and each {@link effect} that has completed is skipped.
+ *
+ * The content is plain data that has to be equal in each delivery, such as the body of a request. If the id was used
+ * with other content, the error is permanent, and the first message stays as it is.
  */
-export async function deliver<T>(workflow: string, id: Id, handler: () => T | PromiseLike<T>): Promise<T | undefined> {
+export async function deliver<T>(
+  workflow: string,
+  id: Id,
+  handler: () => T | PromiseLike<T>,
+  ...given: [content?: unknown]
+): Promise<T | undefined> {
   const outer = scopes.getStore()?.attempt;
   if (outer && !outer.closed) {
     const error = new Error("a handler cannot call deliver; use an effect with an id, or a durable workflow");
@@ -58,8 +66,11 @@ export async function deliver<T>(workflow: string, id: Id, handler: () => T | Pr
     throw error;
   }
 
+  // A request without a body has to differ from one with a body, so undefined is content too.
+  const content = given.length > 0 ? throughJSON(given[0] ?? null) : undefined;
+
   const name = randomUUID();
-  const begun = await post("begin", { attempt: name, workflow, id: idText(id) });
+  const begun = await post("begin", { attempt: name, workflow, id: idText(id), content });
   if (begun.state === "busy") {
     throw new Error(`the message ${JSON.stringify(id)} is in progress; deliver it again later`);
   }

@@ -31,6 +31,29 @@ async function operate(method: string, path: string, body?: object): Promise<str
   return text;
 }
 
+test("an id with other content is refused, and its first message can still finish", async () => {
+  const id = randomUUID();
+  const shipped: unknown[] = [];
+  const place = (order: unknown, isCarrierUp = true): Promise<unknown> => {
+    const handler = async (): Promise<unknown> => {
+      const receipt = await effect("charge", () => order);
+      await effect("ship", () => (isCarrierUp ? shipped.push(order) : fail("the carrier is down")));
+      return receipt;
+    };
+    return deliver(workflow, id, handler, order);
+  };
+
+  const kettle = { item: "kettle", count: 1 };
+  await assert.rejects(place(kettle, false), failure("ordinary", /^the carrier is down$/));
+  await assert.rejects(place({ item: "laptop", count: 1 }), failure("permanent", /other content/));
+  await assert.rejects(place(undefined), failure("permanent", /other content/));
+  await assert.rejects(place(new Map()), failure("ordinary", /JSON would change/));
+
+  assert.deepEqual(await place({ count: 1, item: "kettle" }), kettle);
+  assert.deepEqual(await place(kettle), kettle);
+  assert.deepEqual(shipped, [kettle]);
+});
+
 test("a later attempt skips what is done, repeats the rest with its key, and a repetition gets the value", async () => {
   const id = randomUUID();
   const calls: string[] = [];

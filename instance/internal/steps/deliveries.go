@@ -1,6 +1,8 @@
 package steps
 
 import (
+	"crypto/sha256"
+	"encoding/json/jsontext"
 	"fmt"
 	"sync"
 	"time"
@@ -39,8 +41,13 @@ func (d *Deliveries) Begin(pid int, request admin.DeliveryBegin) (admin.Delivery
 		return admin.DeliveryAnswer{}, err
 	}
 
-	a := d.findOrAdd(pid, request)
-	if a.workflow != request.Workflow || a.id != request.ID {
+	fingerprint, err := fingerprintOf(request.Content)
+	if err != nil {
+		return admin.DeliveryAnswer{}, err
+	}
+
+	a := d.findOrAdd(pid, request, fingerprint)
+	if a.workflow != request.Workflow || a.id != request.ID || a.fingerprint != fingerprint {
 		const remedy = "choose a new name for each attempt, such as a random UUID"
 		return admin.DeliveryAnswer{}, admin.Usage("another message has an attempt with this name", remedy)
 	}
@@ -73,6 +80,21 @@ func (d *Deliveries) checkBegin(request admin.DeliveryBegin) error {
 		d.notify(&call.InvalidID{Workflow: request.Workflow, Error: err.Error()})
 	}
 	return err
+}
+
+// fingerprintOf returns the fingerprint of a message's content, or "" if the program has sent none. Fingerprints are
+// stored, so the formula must never change.
+func fingerprintOf(content jsontext.Value) (string, error) {
+	if len(content) == 0 {
+		return "", nil
+	}
+
+	// Numbers keep their digits. The canonical form of RFC 8785 would round two large ids to the same number.
+	normal, err := jsontext.AppendFormat(nil, []byte(content), jsontext.ReorderRawObjects(true))
+	if err != nil {
+		return "", admin.Usage("the content is no valid JSON: "+err.Error(), "")
+	}
+	return fmt.Sprintf("%.16x", sha256.Sum256(normal)), nil
 }
 
 // checkLength returns an error if the text is empty or too long.
@@ -168,14 +190,14 @@ func (d *Deliveries) touch(name string) *attempt {
 }
 
 // findOrAdd is like find, but adds the attempt if there is none.
-func (d *Deliveries) findOrAdd(pid int, request admin.DeliveryBegin) *attempt {
+func (d *Deliveries) findOrAdd(pid int, request admin.DeliveryBegin, fingerprint string) *attempt {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if a := d.touch(request.Attempt); a != nil {
 		return a
 	}
 
-	a := newAttempt(request, d.tracker.openSession(pid))
+	a := newAttempt(request, fingerprint, d.tracker.openSession(pid))
 	a.expiry = time.AfterFunc(admin.MaxSilence, func() { d.remove(a) })
 	d.attempts[a.name] = a
 	return a

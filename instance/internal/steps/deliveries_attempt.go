@@ -22,6 +22,8 @@ const onlyDelivery = 1
 // attempt is one run of a message's handler in a program that uses /v1/deliveries.
 type attempt struct {
 	name, workflow, id string
+	// fingerprint identifies the content of the message. It is empty if the program has sent none.
+	fingerprint string
 	// expiry removes the attempt after a silence. Deliveries.mu guards the calls of its methods.
 	expiry *time.Timer
 
@@ -48,9 +50,15 @@ type reply struct {
 	err    error
 }
 
-func newAttempt(request admin.DeliveryBegin, s *session) *attempt {
+func newAttempt(request admin.DeliveryBegin, fingerprint string, s *session) *attempt {
 	s.isOverHTTP = true
-	return &attempt{name: request.Attempt, workflow: request.Workflow, id: request.ID, session: s}
+	return &attempt{
+		name:        request.Attempt,
+		workflow:    request.Workflow,
+		id:          request.ID,
+		fingerprint: fingerprint,
+		session:     s,
+	}
 }
 
 // once returns the reply in slot. Only the first request makes it, by calling carryOut, and a repetition waits for
@@ -100,7 +108,8 @@ func (a *attempt) begin() (admin.DeliveryAnswer, error) {
 	defer a.mu.Unlock()
 
 	return a.once(&a.beginning, func() (admin.DeliveryAnswer, error) {
-		answer, err := a.call(&call.Begin{Delivery: onlyDelivery, Workflow: a.workflow, Message: a.id})
+		begin := call.Begin{Delivery: onlyDelivery, Workflow: a.workflow, Message: a.id, Fingerprint: a.fingerprint}
+		answer, err := a.call(&begin)
 		if err != nil || answer.State != "" {
 			a.session = nil // It has reserved nothing.
 			return answerOf(&answer, err)
@@ -157,6 +166,9 @@ func answerOf(answer *ledger.Answer, err error) (admin.DeliveryAnswer, error) {
 		return admin.DeliveryAnswer{State: admin.DeliveryPermanent, Error: answer.Error}, nil
 	case ledger.Cancelled:
 		return admin.DeliveryAnswer{State: admin.DeliveryPermanent, Error: delivery.ErrCancelled.Error()}, nil
+	case ledger.Differs:
+		const why = "the id was used with other content; repeat the first content, or choose a new id"
+		return admin.DeliveryAnswer{State: admin.DeliveryPermanent, Error: why}, nil
 	case ledger.Busy:
 		return admin.DeliveryAnswer{State: admin.DeliveryBusy}, nil
 	default:

@@ -79,6 +79,42 @@ func permits(effect string) string { return "run " + record.Key("orders", "o-17"
 
 const notInProgress = "refused: the attempt is not in progress…"
 
+func TestAnIDWithOtherContentIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		first, second, other := worker{r, "first"}, worker{r, "second"}, worker{r, "other"}
+		begin := func(w worker, content string) string {
+			request := admin.DeliveryBegin{Attempt: w.name, Workflow: "orders", ID: "o-17", Content: []byte(content)}
+			return textOf(w.deliveries.Begin(0, request))
+		}
+
+		const (
+			order     = `{"item":"kettle","user":9007199254740993}`
+			reencoded = `{ "user": 9007199254740993, "item": "\u006bettle" }`
+			otherItem = `{"item":"laptop","user":9007199254740993}`
+			otherUser = `{"item":"kettle","user":9007199254740992}`
+			differs   = "permanent the id was used with other content…"
+		)
+
+		first.wants(begin(first, order), "run")
+		first.wants(begin(first, otherItem), "usage: another message has an attempt with this name…")
+		first.wants(first.effect(1, "charge"), permits("charge"))
+		first.wants(first.endEffect(1, "completed", `"r-1"`), "completed")
+		first.wants(first.end("failed", "the carrier is down"), "failed the carrier is down")
+
+		other.wants(begin(other, otherItem), differs)
+		other.wants(begin(other, otherUser), differs)
+
+		second.wants(begin(second, reencoded), "run")
+		second.wants(second.effect(1, "charge"), `completed "r-1"`)
+		second.wants(second.end("completed", `"r-1"`), "completed")
+
+		other.wants(begin(other, otherItem), differs)
+		other.wants(begin(other, order), `completed "r-1"`)
+		other.wants(other.begin(), `completed "r-1"`)
+	})
+}
+
 func TestEachRequestCanBeSentAgain(t *testing.T) {
 	withWorkers(t, func(first, second worker) {
 		first.wants(first.begin(), "run")

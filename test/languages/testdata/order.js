@@ -1,4 +1,5 @@
 // This delivers one order, as deliverInGo does. Its arguments are the id, and "fails" or "works" for the shipment.
+// Unlike deliverInGo, it passes content.
 import { deliver, effect } from "interlok-ha";
 
 const [id, shipment] = process.argv.slice(2);
@@ -11,4 +12,4 @@ await deliver("orders", id, async () => {
       throw new Error("the carrier is down");
     }
   }, { id: 7 });
-}).catch((error) => console.log(error.message));
+}, { item: "kettle" }).catch((error) => console.log(error.message));
