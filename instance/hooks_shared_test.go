@@ -214,6 +214,34 @@ func TestPutOntoAMessageThatIsNotWrittenYetIsRefused(t *testing.T) {
 	})
 }
 
+// The eviction of one record archives its neighbours too, although the cache still has them.
+func TestRemovalFreesAnIDForEachWorkflowThatHasCompletedIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		small := func(cfg *cache.Config) { cfg.MaxMessages = keptMessages }
+		w := &sharedWorld{hooksCluster: newHooksCluster(t, 1, small)}
+		defer w.close()
+
+		pass := func(id string) {
+			for _, workflow := range []string{"billing", "shipping"} {
+				step := w.master.profiler.Workflow(workflow, profiler.Once())
+				if err := step.Do(t.Context(), id, func(context.Context) error { return nil }); err != nil {
+					t.Errorf("%s refuses %s: %v", workflow, id, err)
+				}
+			}
+		}
+		for i := range keptMessages + 2 {
+			pass(fmt.Sprint("o-", i))
+		}
+
+		const id = "o-5"
+		if _, isStored := w.master.mirror.Get(id); !isStored || len(w.master.cache.Archive().Find(id)) != 2 {
+			t.Fatalf("%s is not both in the cache and archived for each workflow", id)
+		}
+		w.must(w.api().Remove(t.Context(), cache.DefaultName, id))
+		pass(id)
+	})
+}
+
 func TestFullCacheLetsEachOtherWorkflowBeginOneMessage(t *testing.T) {
 	for _, s := range []style{posted, wrapped, delivered} {
 		synctest.Test(t, func(t *testing.T) {
