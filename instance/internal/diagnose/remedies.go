@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
@@ -55,6 +56,15 @@ func (f *Facts) repairServiceOn(name string) finding.Part {
 			Remedy("To lift a restriction, edit the unit, and restart the instance.").
 			Run(name, shell.Service("edit"))
 	}
+}
+
+// unlessCopyIsUnreadable returns repair, unless this instance waits because of a later release's copy of the cache.
+// That reason already names its remedies, and the log adds nothing.
+func (f *Facts) unlessCopyIsUnreadable(repair finding.Part) finding.Part {
+	if f.View.Pause == announce.UnreadableCopy {
+		return f.checkAgain
+	}
+	return repair
 }
 
 // withUnits adds units to a call of journalctl.

@@ -91,7 +91,7 @@ func (f *Facts) makeReady(d *finding.Draft) {
 			d.Remedy("Once the work on %s is finished, end its drain, so that it may take over.", p.Name).
 				Run(p.Name, shell.Interlok("resume"))
 		case isOwn:
-			d.With(f.repairServiceOn(p.Name))
+			d.With(f.unlessCopyIsUnreadable(f.repairServiceOn(p.Name)))
 		default:
 			d.With(statusOn(p.Name))
 		}

@@ -88,6 +88,16 @@ func TestStatementsOnTheWork(t *testing.T) {
 			},
 			unless{peerSilent("b")},
 		},
+		{
+			"Find the error in the log of a",
+			when{unready(announce.ReasonPaused)},
+			unless{pausedFor(announce.UnreadableCopy)},
+		},
+		{
+			"Find the error in the log of a",
+			when{with33, func(f *Facts) { f.View.Unhealthy = true }},
+			unless{pausedFor(announce.UnreadableCopy)},
+		},
 		{"pauses after a failure", when{pausedFor(election.PauseHealth)}, unless{pausedFor("x")}},
 		{
 			"pauses after a failure",
