@@ -67,8 +67,8 @@ func (c *divergedAdopter) settleInFlight(t *table, o *divergedEntry) {
 	}
 
 	// If this master has the key in flight too, its version stays. That only repeats the work of a message. A run can
-	// lose a signal, which nobody sends again. The run's own record stands for its parts.
-	isRun := c.cfg.belongsToRun(o.key) && !c.cfg.hasPartPrefix(o.key)
+	// lose a signal, which nobody sends again. That signal may also be in one of its parts.
+	isRun := c.cfg.belongsToRun(o.key)
 	current := t.peek(t.keyOfDiverged(o))
 	if (isRun || !isMessage) && current != nil && current.inFlight && !bytes.Equal(current.value(), o.value) {
 		o.isLost = !o.isUnacknowledged

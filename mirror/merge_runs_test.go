@@ -9,6 +9,8 @@ import (
 func TestUnfinishedRunStandsForAVersionWithTheSameRequests(t *testing.T) {
 	const (
 		header = `{"flow":1,"inputDigest":"a"}` + "\n"
+		paged  = `{"flow":1,"inputDigest":"a","pages":1}` + "\n"
+		page   = `{"flow":1}` + "\n"
 		step   = `{"type":"completed","step":"s#1"}` + "\n"
 		paid   = `{"type":"signal","at":1,"step":"paid","key":"k"}` + "\n"
 		resent = `{"type":"signal","at":2,"step":"paid","key":"k"}` + "\n"
@@ -31,7 +33,11 @@ func TestUnfinishedRunStandsForAVersionWithTheSameRequests(t *testing.T) {
 		{"a signal has another value", header + paid, header + valued, false},
 		{"a cancel is missing", header, header + cancel, false},
 		{"the input differs", header, `{"flow":1,"inputDigest":"b"}`, false},
-		{"a page may have a signal", header, `{"flow":1,"inputDigest":"a","pages":1}`, false},
+		{"a further page may have a signal", header, paged, false},
+		{"a step is missing after a page", paged, paged + step, true},
+		{"a signal is missing after a page", paged, paged + paid, false},
+		{"a page lacks a step", page + paid, page + paid + step, true},
+		{"a page lacks a signal", page + step, page + paid, false},
 	} {
 		merged, inFlight := Merge(run(tt.ours), run(tt.theirs))
 		if inFlight != tt.stands || (merged != nil) != tt.stands || (tt.stands && !bytes.Equal(merged, run(tt.ours))) {

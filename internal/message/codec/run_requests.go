@@ -15,11 +15,12 @@ type runRequest struct {
 }
 
 // HasRequestsOf reports whether the run in the payload ours has the input of that in theirs, and each of its signals,
-// cancels and retries. The result is false if theirs has pages, because those may hold further ones.
+// cancels and retries. It also compares two versions of a page, which the caller has to do for each
+// page of the run. The result is false if theirs has more pages than ours, because those may hold further requests.
 func HasRequestsOf(ours, theirs []byte) bool {
 	own, ownOK := readRequests(ours)
 	other, otherOK := readRequests(theirs)
-	if !ownOK || !otherOK || other.Pages > 0 || own.InputDigest != other.InputDigest {
+	if !ownOK || !otherOK || other.Pages > own.Pages || own.InputDigest != other.InputDigest {
 		return false
 	}
 
