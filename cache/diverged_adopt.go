@@ -221,11 +221,12 @@ func (c *divergedAdopter) logDiverged(all []*divergedEntry) {
 
 		// An entry in flight is not resumed if its write was never acknowledged, or if its work may have been completed
 		// since. It is then logged as finished, so that it can be evicted. The second case may lose work, unless the
-		// archive shows that the work has ended.
+		// archive shows that the work is done.
 		isUnfinished := o.inFlight && !c.wasCompleted(t, o)
 		if isUnfinished && (c.wasNeverAcknowledged(t, o) || c.mayHaveCompleted(t, o)) {
 			o.inFlight = false
-			o.isLost = !c.wasNeverAcknowledged(t, o) && !o.isUnacknowledged && c.lastArchived(o.key) == 0
+			_, isDone := c.archivedSinceFork(o)
+			o.isLost = !c.wasNeverAcknowledged(t, o) && !o.isUnacknowledged && !isDone
 		}
 
 		if !o.inFlight {

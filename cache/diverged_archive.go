@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/archive"
@@ -55,6 +56,30 @@ func (c *core) lastArchived(id string) (n uint64) {
 		}
 	}
 	return n
+}
+
+// archivedSinceFork reports whether the archive has received the id of the diverged entry o, for the workflow of o,
+// since the two logs diverged. An earlier item, or that of another workflow, says nothing about the work of o. isDone
+// says that such an item is a completion. Any other may also be the failure that o has retried.
+func (c *core) archivedSinceFork(o *divergedEntry) (hasEnded, isDone bool) {
+	if c.summarize == nil || c.cfg.WorkflowOf == nil || c.local.archive == nil || o.table != DefaultName {
+		return false, false
+	}
+
+	item, ok := c.summarize(o.value)
+	if !ok { // Such a message is archived only once it is done, and its key is its id.
+		item.Hash = archive.HashOf(o.key, "")
+	}
+
+	workflow := c.cfg.WorkflowOf(o.value)
+	for _, e := range c.local.archive.segmentsWith(item.Hash) {
+		s := archive.Parse(e.value())
+		if e.recordNumber > c.local.forks[o.term].lastCommonRecord && bytes.Equal(s.Workflow, workflow) {
+			hasEnded = true
+			isDone = isDone || c.isCompletion(s.Outcome)
+		}
+	}
+	return hasEnded, isDone
 }
 
 // wouldBeForgotten reports whether the limits of t would have removed every trace of a finished diverged entry by now.

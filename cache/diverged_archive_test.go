@@ -135,3 +135,45 @@ func TestMessageOlderThanAnEvictedOneIsMergedOnlyIfTheArchiveWouldKeepIt(t *test
 		})
 	}
 }
+
+// A full master has lost its log, and adopts work in flight whose id its archive has. It drops the work in silence only
+// if the same workflow has completed it since the fork.
+func TestArchiveEndsOnlyTheWorkThatItStandsFor(t *testing.T) {
+	type outcome struct {
+		entry    string
+		warnings int
+	}
+	resumed := outcome{"orders:v in flight", 0}
+
+	for _, tt := range []struct {
+		name, key, workflow, archived string
+		isBeforeFork                  bool
+		want                          outcome
+	}{
+		{"it is done", "k", "orders", "done", false, outcome{"missing", 0}},
+		{"it is done, and has a second key", "k (orders)", "orders", "done", false, outcome{"missing", 0}},
+		{"another workflow is done", "k", "billing", "done", false, resumed},
+		{"it was begun again", "k", "orders", "failed", true, resumed},
+		{"it may have been begun again", "k", "orders", "failed", false, outcome{"missing", 1}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			hash := archive.HashOf("k", "")
+			m := newAdoptingMaster(t, doneWins, withWorkflowPrefixes)
+			m.cache.summarize = func([]byte) (archive.Item, bool) {
+				return archive.Item{Workflow: "orders", Hash: hash}, true
+			}
+
+			segment := archive.Segment{Workflow: []byte(tt.workflow), Outcome: []byte(tt.archived)}
+			e := m.logWrite(m.addArchive(), "segment", string(segment.Encode([]archive.Hash{hash})), 200, asFinished)
+			if tt.isBeforeFork {
+				m.cache.local.forks = map[Reign]fork{termOfEpoch(1): {lastCommonRecord: e.recordNumber}}
+			}
+			m.loseTrack()
+
+			m.adopt(storeDiverged(tt.key, "orders:v", asInFlight))
+			if got := (outcome{m.current(tt.key), len(m.cache.emitted(EventMaybeLost))}); got != tt.want {
+				t.Errorf("outcome = %+v, want %+v", got, tt.want)
+			}
+		})
+	}
+}

@@ -37,6 +37,16 @@ func (c *core) mergedEntry(t *table, o *divergedEntry) (value []byte, inFlight b
 	return value, inFlight
 }
 
+// isCompletion reports whether Config.Merge finds completed work in a record, or in an outcome of the archive.
+func (c *core) isCompletion(value []byte) bool {
+	if c.cfg.Merge == nil {
+		return false
+	}
+
+	completed, _ := c.cfg.Merge(nil, value)
+	return completed != nil
+}
+
 // mayMerge reports whether Config.Merge applies to a diverged entry of t. It applies only in the default cache, and
 // only if the puts and updates of that cache are replicated. It applies neither to the entries of a program's map, nor
 // to a write that needed a quorum and is not known to be committed. With a quorum it does not apply to runs.

@@ -95,12 +95,8 @@ func (c *core) hasEnded(t *table, e *entry) bool {
 		return true
 	case !t.encodesMessage(e.key(), e.value()):
 		return !e.isMessage && t.forbidsEviction()
-	case c.cfg.Merge == nil:
-		return false
 	}
-
-	completed, _ := c.cfg.Merge(nil, e.value())
-	return completed == nil
+	return c.cfg.Merge != nil && !c.isCompletion(e.value())
 }
 
 // removalOf returns the diverged entry for a removal with the record number n.

@@ -160,7 +160,7 @@ func (h *fullHistory) start(c *fullCopy) {
 	})
 	c.Archive().SetSummarizer(func(value []byte) (archive.Item, bool) {
 		hash := archive.HashOf(string(idOfOrder(value)), "")
-		return archive.Item{Workflow: "orders", Hash: hash, Outcome: []byte("done")}, true
+		return archive.Item{Workflow: "orders", Hash: hash, Outcome: []byte(":done")}, true
 	})
 
 	running, cancel := context.WithCancel(context.Background())

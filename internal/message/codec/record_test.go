@@ -61,6 +61,9 @@ func TestPinnedValuesKeepTheirSummaries(t *testing.T) {
 		}
 
 		item, ok := Summarize(v.Value)
+		if item.Outcome == nil { // The hash of such an item is never stored.
+			clear(item.Hash[:])
+		}
 		if got := fmt.Sprintf("%t %q %x %x", ok, item.Workflow, item.Hash, item.Outcome); got != v.Archived {
 			t.Errorf("%q of %s is archived as\n%s, want\n%s", v.Value, v.Origin, got, v.Archived)
 		}

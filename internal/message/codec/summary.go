@@ -56,7 +56,7 @@ func Summarize(value []byte) (_ archive.Item, ok bool) {
 	case r.Stage() == record.StageFinal:
 		rest.Error = "it has failed for good, and its error is no longer stored"
 	default: // the next delivery behaves the same without a record
-		return archive.Item{Workflow: msg.Workflow}, true
+		return archive.Item{Workflow: msg.Workflow, Hash: archive.HashOf(r.ID, "")}, true
 	}
 
 	// Move the fingerprint or the stamp into the hash, so that many deliveries have the same outcome.
