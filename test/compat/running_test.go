@@ -45,6 +45,10 @@ func running(t *testing.T, program string) (facts []string) {
 			return s.Comparison != nil && len(s.Comparison.Unknown) == 0
 		})
 	}
+	b.WaitStatus("the master's view of the copies", time.Minute, func(admin.Status) bool {
+		stats, _ := call(t, program, "cache", "stats", "-o", "json", "--socket", c.Socket("b"))
+		return strings.Contains(stats, `"slavesAgeMs"`)
+	})
 
 	for _, i := range []*lab.Instance{a, b} {
 		socket := c.Socket(i.Name)
