@@ -130,4 +130,13 @@ func (p *page) checkPictures() {
 	p.expect("at('profile-step').selectedOptions[0].text + ', ' + at('time-scale').firstChild.textContent",
 		"orders: charge, 100 ms")
 	p.fits()
+
+	// In the first minute, the picture has the rate of the table.
+	p.expect(`{
+		const series = { runs: [3], failures: [0], duplicates: [0], p50Us: [1], p99Us: [1] };
+		const row = { ...profile.steps[0], runs: 3, perMinute: 3, series };
+		profile = { ...profile, until: new Date(Date.parse(profile.since) + 12000).toISOString(), steps: [row] };
+		drawProfile();
+		at("rate-scale").firstChild.textContent + " " + at("open-path").getBBox().height;
+	}`, "3 100")
 }

@@ -4,7 +4,6 @@
 
 const mostProfiled = 100; // rows
 const defaultSince = "3h"; // For this time the profile has each minute.
-const shortestInterval = 10000; // ms; the rate of an interval that has just begun would be mostly chance
 
 let profile = null; // This is the last answer.
 let profiled = {}; // These are the fields of the address: since, workflow and step.
@@ -34,7 +33,7 @@ function intervalsOf(row) {
     const total = (name) => sum(workflows.map((w) => w.series[name][i]));
     return {
       from, to,
-      minutes: Math.max(to - from, shortestInterval) / 60000,
+      minutes: Math.max(1, (to - from) / 60000), // As in the table, no rate is projected from less than a minute.
       isOpen: i === row.series.runs.length - 1,
       runs: total("runs"), failures: total("failures"), duplicates: total("duplicates"),
       p50: row.series.p50Us[i], p99: row.series.p99Us[i],
