@@ -161,6 +161,10 @@ func TestTracesDisplaceNoDoneMessage(t *testing.T) {
 					}
 					return nil
 				}))
+
+				if msg := a.envelope(id); msg.LacksLabels() != (len(msg.Labels()) < labels) {
+					a.t.Fatalf("%s has %d labels, and its mark is %v", id, len(msg.Labels()), msg.LacksLabels())
+				}
 			})
 		})
 		return atFirst, inTheEnd

@@ -198,6 +198,8 @@ type MessagePage struct {
 	// ErrorsDropped counts the messages that a deep search may have missed. They match the other filters, but some of
 	// their errors were dropped to save memory.
 	ErrorsDropped int `json:"errorsDropped,omitempty"`
+	// LabelsDropped is like ErrorsDropped for a search by label, and the messages whose labels were dropped.
+	LabelsDropped int `json:"labelsDropped,omitempty"`
 	// HasOrderKeys says that the cache has a run with an order key that is not done, whether or not it matches. It is
 	// never set if the query selects only messages in flight.
 	HasOrderKeys bool `json:"hasOrderKeys,omitempty"`

@@ -71,6 +71,8 @@ func TestMessages(t *testing.T) {
 	p.see("found-note", "No message was found.")
 	p.write("search", "注文")
 	p.see("found-note", "This is a copy")
+	p.expect("foundNote({ messages: [], matches: 0, labelsDropped: 2 }).join()",
+		"No message was found. The search may have missed 2 messages whose labels were dropped to save memory.")
 	p.see("found", id)
 	p.fits()
 	p.picture("search")

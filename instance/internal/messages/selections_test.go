@@ -10,6 +10,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 func TestAcknowledgeChangesNoSelection(t *testing.T) {
@@ -62,6 +64,40 @@ func TestSearchCountsTheMessagesWhoseErrorsWereDropped(t *testing.T) {
 		q := admin.MessageQuery{Search: tt.search, State: tt.state, Deep: true, Limit: 10}
 		if got := m.List(t.Context(), q).ErrorsDropped; got != tt.want {
 			t.Errorf("%+v may have missed %d messages, want %d", q, got, tt.want)
+		}
+	}
+}
+
+func TestSearchCountsTheMessagesWhoseLabelsWereDropped(t *testing.T) {
+	m := newMaster(t)
+	for id, labels := range map[string][]record.Label{"plain": nil, "dropped": {{Name: "order", Value: "42"}}} {
+		r := record.New(record.Delivery, id, "orders", record.StageActive)
+		r.Trace.Labels = labels
+
+		var stored codec.Envelope
+		stored.SetRecord(&r, new([]byte))
+		stored.DropTrace()
+		value, err := stored.MarshalBinary()
+		m.must(err)
+		_, err = m.entries.Write(t.Context(), id, value, true)
+		m.must(err)
+	}
+
+	for _, tt := range []struct {
+		q    admin.MessageQuery
+		want int
+	}{
+		{admin.MessageQuery{Label: "order=42"}, 1},
+		{admin.MessageQuery{Label: "order=42", Workflow: "mails"}, 0},
+		{admin.MessageQuery{Label: "order=42", State: admin.MessageDone}, 0},
+		{admin.MessageQuery{Label: "order=42", Search: "plain"}, 0},
+		{admin.MessageQuery{Search: "42", InLabels: true}, 1},
+		{admin.MessageQuery{Search: "42"}, 0},
+	} {
+		tt.q.Limit = 10
+		if got := m.List(t.Context(), tt.q); got.LabelsDropped != tt.want || got.Matches != 0 {
+			t.Errorf("%+v finds %d messages and may have missed %d, want 0 and %d",
+				tt.q, got.Matches, got.LabelsDropped, tt.want)
 		}
 	}
 }

@@ -74,6 +74,8 @@ type Private struct {
 	story []byte
 	// trace is the encoded record.Trace, or nil. It refers to Step, Started, Attempts and the effects in the journal.
 	trace []byte
+	// labelsDropped is record.Trace.LabelsDropped. It stays when the trace is dropped.
+	labelsDropped bool
 }
 
 // Kind says what the envelope contains.

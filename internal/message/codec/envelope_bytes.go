@@ -38,6 +38,7 @@ import (
 //	       story       the byte 10, and length and bytes of the attempts (story.go);
 //	                   the length 0 says that they were dropped
 //	       trace       the byte 11, and length and bytes of the labels and the times of the steps (trace.go)
+//	       unlabelled  the byte 12 alone, if labels were dropped to save memory
 //
 // A stored value may end after the payload. Readers skip further bytes at
 // the end, because later versions add fields there. These keep the version 1 as long as
@@ -64,6 +65,8 @@ const (
 	storyTag = 10
 	// traceTag is the byte before the labels and the times of the steps.
 	traceTag = 11
+	// labelsDroppedTag is the byte that says that labels were dropped.
+	labelsDroppedTag = 12
 
 	// These are the bits of the byte that follows sourceTag.
 	repeatsFlag  = 1
@@ -177,6 +180,7 @@ func (m *Envelope) fields(c *cursor) {
 	c.optionalText(doubtOfTag, &m.doubtOf, MaxName)
 	c.optionalBytes(storyTag, &m.story)
 	c.optionalBytes(traceTag, &m.trace)
+	c.optionalFlag(labelsDroppedTag, &m.labelsDropped)
 }
 
 // hasTagged reports whether m has any of the optional fields that begin with a tag.
@@ -184,7 +188,7 @@ func (m *Envelope) hasTagged() bool {
 	lists := len(m.Digests) + len(m.DoneBy) + len(m.Repeated) + len(m.Parcels)
 	texts := len(m.FailedStep) + len(m.PartOf) + len(m.doubtOf)
 	hasBytes := m.journal != nil || m.story != nil || m.trace != nil
-	return lists+texts > 0 || hasBytes || m.hasSource()
+	return lists+texts > 0 || hasBytes || m.labelsDropped || m.hasSource()
 }
 
 // hasSource reports whether m has any of the fields that follow sourceTag.
@@ -245,6 +249,14 @@ func (c *cursor) optionalBytes(tag uint8, v *[]byte) {
 		}
 		byteField(c, &tag)
 		textField(c, v, math.MaxInt)
+	}
+}
+
+// optionalFlag encodes or decodes a tag that stands alone, and is left out unless v is true.
+func (c *cursor) optionalFlag(tag uint8, v *bool) {
+	if follows := c.hasMore() && c.buf[0] == tag; *v || follows {
+		*v = true
+		byteField(c, &tag)
 	}
 }
 

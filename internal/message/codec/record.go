@@ -100,6 +100,7 @@ func (m *Envelope) SetRecord(r *record.Record, buffer *[]byte) {
 	}
 	m.Redone = m.Redone && m.State != Done
 
+	m.labelsDropped = r.Trace.LabelsDropped
 	journalSize := len(*buffer)
 	if *buffer = appendTrace(*buffer, r, m.Started); len(*buffer) > journalSize {
 		m.trace = (*buffer)[journalSize:]

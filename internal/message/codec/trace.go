@@ -143,6 +143,7 @@ func (m *Envelope) HasLabel(l record.Label) bool {
 func (m *Envelope) Trace(effects []record.Effect) (trace record.Trace) {
 	r := reader{rest: m.trace}
 	trace.Labels = r.labels()
+	trace.LabelsDropped = m.labelsDropped
 
 	attempt := m.Attempts
 	previousEnd := m.Started * 1000
@@ -181,5 +182,12 @@ func (m *Envelope) Trace(effects []record.Effect) (trace record.Trace) {
 // TraceSize returns the number of bytes in the encoded trace.
 func (m *Envelope) TraceSize() int { return len(m.trace) }
 
-// DropTrace removes the labels and the times of the steps.
-func (m *Envelope) DropTrace() { m.trace = nil }
+// DropTrace removes the labels and the times of the steps. If the message had labels, it keeps a mark that says so.
+func (m *Envelope) DropTrace() {
+	_, _, hasLabels := (&reader{rest: m.trace}).label()
+	m.labelsDropped = m.labelsDropped || hasLabels
+	m.trace = nil
+}
+
+// LacksLabels reports whether [Envelope.DropTrace] has ever removed labels from the message.
+func (m *Envelope) LacksLabels() bool { return m.labelsDropped }

@@ -54,3 +54,28 @@ func FuzzTrace(f *testing.F) {
 		}
 	})
 }
+
+func TestMarkOfDroppedLabelsTakesOneByteAndOutlastsAWrite(t *testing.T) {
+	stripped := func(r *record.Record) []byte {
+		var m Envelope
+		m.SetRecord(r, new([]byte))
+		m.DropTrace()
+		value, err := m.MarshalBinary()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return value
+	}
+
+	r := tracedRecord()
+	marked := stripped(r)
+	r.Trace.Labels = nil
+	if want := append(stripped(r), labelsDroppedTag); string(marked) != string(want) {
+		t.Errorf("a message without its labels is %q, want %q", marked, want)
+	}
+
+	r.Trace = Load("o-1", marked).Trace.Clone()
+	if again := stripped(r); string(again) != string(marked) {
+		t.Errorf("the next write stores %q, want %q", again, marked)
+	}
+}

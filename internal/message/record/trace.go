@@ -18,6 +18,8 @@ const (
 // spare memory, which it reclaims before it evicts anything.
 type Trace struct {
 	Labels []Label
+	// LabelsDropped says that the store has dropped labels of this message, so that a search may miss it.
+	LabelsDropped bool
 	// Timings lists the steps and effects of the last attempts, in the order of their start.
 	Timings []Timing
 }
@@ -71,4 +73,8 @@ type Timing struct {
 }
 
 // Clone returns a trace that shares no memory with t.
-func (t Trace) Clone() Trace { return Trace{slices.Clone(t.Labels), slices.Clone(t.Timings)} }
+func (t Trace) Clone() Trace {
+	t.Labels = slices.Clone(t.Labels)
+	t.Timings = slices.Clone(t.Timings)
+	return t
+}

@@ -209,3 +209,11 @@ func TestSearchSaysThatErrorsWereDropped(t *testing.T) {
 		t.Errorf("standard error is %q, want %q in it", got, want)
 	}
 }
+
+func TestSearchSaysThatLabelsWereDropped(t *testing.T) {
+	const want = "may have missed 3 messages whose labels"
+	_, got := runMessages(t, admin.MessagePage{LabelsDropped: 3}, "json", "ls", "--label", "order=42")
+	if !strings.Contains(got, want) {
+		t.Errorf("standard error is %q, want %q in it", got, want)
+	}
+}

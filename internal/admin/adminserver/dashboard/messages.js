@@ -64,14 +64,19 @@ let listed = {}; // These are the filters of the list, and in the field "after" 
 let found = null; // This is the page that the list shows.
 let nextSearch = 0; // when
 
+const droppedNote = (n, details) =>
+  n && `The search may have missed ${count(n, "message")} whose ${details} were dropped to save memory.`;
+
 // foundNote returns the sentences below the list.
-function foundNote({ messages, matches, before = 0, completeSince, copy, warning }) {
+function foundNote({ messages, matches, before = 0, completeSince, errorsDropped, labelsDropped, copy, warning }) {
   const [first, last, all] = [before + 1, before + messages.length, matches].map((n) => n.toLocaleString());
   const sentences = [
     !messages.length && (matches ? "No further message was found." : "No message was found."),
     messages.length && matches > messages.length && `These are ${first} to ${last} of ${all}.`,
     completeSince && `The list reaches back to ${clock(completeSince)}; messages that ended earlier may have been ` +
       "evicted.",
+    droppedNote(errorsDropped, "errors"),
+    droppedNote(labelsDropped, "labels"),
     sourceOf({ copy, warning }),
   ];
 
