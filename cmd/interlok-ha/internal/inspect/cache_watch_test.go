@@ -23,7 +23,11 @@ func TestWatchShowsTheErrorsOfOneWorkflow(t *testing.T) {
 	}
 
 	var got []string
-	for change := range ofWorkflow(all, "orders") {
+	for change, err := range ofWorkflow(all, "orders") {
+		if err != nil {
+			t.Fatal(err)
+		}
+
 		_, subject, _ := strings.Cut(changeText(change, screen.Page{}.Style), " B  ")
 		got = append(got, subject)
 	}
