@@ -137,3 +137,17 @@ func BenchmarkShowByRequestKey(b *testing.B) {
 		})
 	}
 }
+
+func TestEarlierWorkflowOfASharedIDIsToldThatItHasCompletedIt(t *testing.T) {
+	m := newMaster(t)
+	for _, workflow := range []string{"billing", "shipping"} {
+		m.report("o-1", admin.StepWorkflow, workflow, admin.StepStarted)
+		m.report("o-1", admin.StepWorkflow, workflow, admin.StepCompleted)
+	}
+
+	_, err := m.Cancel(t.Context(), admin.MessageRef{ID: "o-1", Workflow: "billing"})
+	m.refuses(err, admin.KindUnknown, `"billing" has completed "o-1", and the record now belongs to "shipping"`)
+
+	_, err = m.Cancel(t.Context(), admin.MessageRef{ID: "o-1", Workflow: "audit"})
+	m.refuses(err, admin.KindUnknown, `no message "o-1" is known in the workflow "audit"`)
+}
