@@ -33,6 +33,9 @@ type Deliveries interface {
 	// Begin begins an attempt. pid is the process of the program, and is not positive if that is unknown.
 	Begin(pid int, request DeliveryBegin) (DeliveryAnswer, error)
 	BeginEffect(EffectBegin) (DeliveryAnswer, error)
+	// RefuseEffect notes that the request for an effect could not be decoded, so that its message cannot end as done.
+	// attempt and inside are those fields of the request.
+	RefuseEffect(attempt string, inside uint64, why error)
 	EndEffect(EffectEnd) (DeliveryAnswer, error)
 	End(DeliveryEnd) (DeliveryAnswer, error)
 	Renew(DeliveryRenewal) (RenewalAnswer, error)

@@ -130,6 +130,18 @@ func (d *Deliveries) BeginEffect(request admin.EffectBegin) (admin.DeliveryAnswe
 	return a.beginEffect(request)
 }
 
+// RefuseEffect notes that the request for an effect could not be decoded.
+func (d *Deliveries) RefuseEffect(attempt string, inside uint64, why error) {
+	a := d.find(attempt)
+	if a == nil {
+		return
+	}
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.noteRefusal(a.effects.runningCall(inside), why)
+}
+
 // EndEffect records the outcome of an effect.
 func (d *Deliveries) EndEffect(request admin.EffectEnd) (admin.DeliveryAnswer, error) {
 	a := d.find(request.Attempt)

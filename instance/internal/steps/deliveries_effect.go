@@ -66,6 +66,14 @@ func (t *effectCalls) unread() (name string) {
 	return name
 }
 
+// runningCall returns the call with this number if its effect is running, and otherwise nil.
+func (t *effectCalls) runningCall(number uint64) *effectCall {
+	if e := t.byNumber[number]; e != nil && e.isRunning {
+		return e
+	}
+	return nil
+}
+
 func cutName(name string) string { return record.Cut(name, ledger.MaxName) }
 
 // beginEffect commits the start of an effect, or returns its stored outcome.
@@ -76,17 +84,14 @@ func (a *attempt) beginEffect(request admin.EffectBegin) (admin.DeliveryAnswer, 
 		return admin.DeliveryAnswer{}, errNoAttempt
 	}
 
+	outer := a.effects.runningCall(request.Inside)
 	e, isRepeated := a.effects.byNumber[request.Call]
 	if !isRepeated {
-		e = &effectCall{effectName: effectName{request.Name, request.ID}}
+		e = &effectCall{effectName: effectName{request.Name, request.ID}, outer: outer}
 	}
 	if err := checkEffect(request, e); err != nil {
-		a.refusal = cmp.Or(a.refusal, err)
+		a.noteRefusal(outer, err)
 		return admin.DeliveryAnswer{}, err
-	}
-
-	if outer := a.effects.byNumber[request.Inside]; !isRepeated && outer != nil && outer.isRunning {
-		e.outer = outer
 	}
 	a.effects.byNumber[request.Call] = e
 
@@ -171,11 +176,17 @@ func (a *attempt) withdraw(e *effectCall, why error) (admin.DeliveryAnswer, erro
 
 // refuse notes that a call is refused, and returns the answer for it. The caller holds a.mu.
 func (a *attempt) refuse(e *effectCall, why error) (admin.DeliveryAnswer, error) {
+	a.noteRefusal(e.outer, why)
+	return admin.DeliveryAnswer{}, why
+}
+
+// noteRefusal keeps the message and the effects around a refused call from completing. outer is the innermost of those
+// effects, or nil. The caller holds a.mu.
+func (a *attempt) noteRefusal(outer *effectCall, why error) {
 	a.refusal = cmp.Or(a.refusal, why)
-	for outer := e.outer; outer != nil; outer = outer.outer {
+	for ; outer != nil; outer = outer.outer {
 		outer.refusedInside = why
 	}
-	return admin.DeliveryAnswer{}, why
 }
 
 // finishEffect passes the end of a running effect to the ledger. The caller holds a.mu.

@@ -263,6 +263,28 @@ func TestHandlerCannotEndItsMessageAfterARefusal(t *testing.T) {
 	}
 }
 
+func TestInvalidRequestForAnEffectCountsAsARefusal(t *testing.T) {
+	requests := map[string]func(w worker){
+		"no name":     func(w worker) { w.wants(w.inside(1, 2, ""), "usage: the name of the effect has 0 bytes…") },
+		"undecodable": func(w worker) { w.deliveries.RefuseEffect(w.name, 1, admin.Usage("the id is a number", "")) },
+	}
+
+	for name, request := range requests {
+		t.Run(name, func(t *testing.T) {
+			withWorkers(t, func(first, second worker) {
+				first.wants(first.effect(1, "ship"), permits("ship"))
+				request(first)
+				first.wants(first.endEffect(1, "completed", "1"), "usage: …")
+				first.wants(first.end("completed", "1"), "refused: the message is not done…")
+
+				// If this effect were skipped, the one inside it would never run.
+				second.wants(second.begin(), "run")
+				second.wants(second.effect(1, "ship"), permits("ship"))
+			})
+		})
+	}
+}
+
 func TestResultsBeyondTheLimitGiveTheMessageUp(t *testing.T) {
 	half := `"` + strings.Repeat("x", ledger.MaxResults/2) + `"`
 	withWorkers(t, func(first, second worker) {

@@ -1,6 +1,7 @@
 package adminserver
 
 import (
+	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"errors"
 	"flag"
@@ -48,15 +49,41 @@ func deliveryHandler[In, Out any](a *api, method func(admin.Deliveries, In) (Out
 			return nil, err
 		}
 
-		// This decoder rejects invalid Unicode. Replacing it would give two messages the same id.
 		var request In
-		if err := json.Unmarshal(body, &request, json.RejectUnknownMembers(true)); err != nil {
-			detail := "the body is not the JSON expected here: " + strings.TrimPrefix(err.Error(), "json: ")
-			if errors.Is(err, json.ErrUnknownName) {
-				return nil, unsupported(detail, "")
+		if err := decodeDelivery(body, &request); err != nil {
+			if r.URL.Path == admin.DeliveriesEffect {
+				refuseEffect(owner.Deliveries(), body, err)
 			}
-			return nil, admin.Usage(detail, "")
+			return nil, err
 		}
 		return method(owner.Deliveries(), request)
 	}
+}
+
+// decodeDelivery decodes the body of a request. It rejects invalid Unicode, because replacing that would give two
+// messages the same id.
+func decodeDelivery(body []byte, request any) error {
+	err := json.Unmarshal(body, request, json.RejectUnknownMembers(true))
+	if err == nil {
+		return nil
+	}
+
+	detail := "the body is not the JSON expected here: " + strings.TrimPrefix(err.Error(), "json: ")
+	if errors.Is(err, json.ErrUnknownName) {
+		return unsupported(detail, "")
+	}
+	return admin.Usage(detail, "")
+}
+
+// refuseEffect tells an attempt that its request for an effect could not be decoded. A handler that ignores the error
+// would otherwise complete its message without that effect.
+func refuseEffect(d admin.Deliveries, body []byte, why error) {
+	var caller struct {
+		Attempt string `json:"attempt"`
+		Inside  uint64 `json:"inside"`
+	}
+
+	// The decoder keeps the fields that come before an error.
+	_ = json.Unmarshal(body, &caller, jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))
+	d.RefuseEffect(caller.Attempt, caller.Inside, why)
 }

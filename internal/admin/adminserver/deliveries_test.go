@@ -69,6 +69,8 @@ func (fakeDeliveries) BeginEffect(admin.EffectBegin) (admin.DeliveryAnswer, erro
 	return admin.DeliveryAnswer{State: admin.DeliveryRun, Key: "k", ForMs: 2000}, nil
 }
 
+func (fakeDeliveries) RefuseEffect(string, uint64, error) {}
+
 func (fakeDeliveries) EndEffect(admin.EffectEnd) (admin.DeliveryAnswer, error) {
 	return admin.DeliveryAnswer{State: admin.DeliveryCompleted}, nil
 }
@@ -108,6 +110,39 @@ func TestDeliveriesNeedTheRightsOfSteps(t *testing.T) {
 			if w.Code != caller.want {
 				t.Errorf("%s gets %d from %s, want %d", caller.name, w.Code, op.path, caller.want)
 			}
+		}
+	}
+}
+
+// refusalRecorder is a [Steps] that notes the attempt and the outer call of the last refused effect.
+type refusalRecorder struct {
+	fakeSteps
+	fakeDeliveries
+	refused string
+}
+
+func (r *refusalRecorder) Deliveries() admin.Deliveries { return r }
+
+func (r *refusalRecorder) RefuseEffect(attempt string, inside uint64, _ error) {
+	r.refused = fmt.Sprint(attempt, " inside ", inside)
+}
+
+func TestAttemptLearnsOfAnEffectThatCannotBeDecoded(t *testing.T) {
+	bodies := []string{
+		`{"id":7,"call":2,"name":"ship","attempt":"a","inside":1}`,
+		`{"nme":"ship","call":2,"attempt":"a","inside":1}`,
+		`{"id":"\ud800","call":2,"name":"ship","attempt":"a","inside":1}`,
+		`{"attempt":"a","inside":1,"call":2,"name":"ship","id":"a 27" screen"}`,
+	}
+
+	for _, body := range bodies {
+		steps := new(refusalRecorder)
+		api := newAPI(Config{Node: newFakeNode(), Steps: steps}, nil)
+
+		w := httptest.NewRecorder()
+		api.ServeHTTP(w, httptest.NewRequest(http.MethodPost, admin.DeliveriesEffect, strings.NewReader(body)))
+		if w.Code != http.StatusBadRequest || steps.refused != "a inside 1" {
+			t.Errorf("%s gets %d, and the refusal is noted for %q", body, w.Code, steps.refused)
 		}
 	}
 }
