@@ -19,7 +19,8 @@ const (
 	// About requests an [Answer].
 	About = "about"
 	// ProfileIndex requests the list of the profile's pages, and ProfilePage the page with an id.
-	ProfileIndex, ProfilePage = "profile-index", "profile-page"
+	ProfileIndex = "profile-index"
+	ProfilePage  = "profile-page"
 	// ProfileChanged requests that the receiver fetches the sender's new pages.
 	ProfileChanged = "profile-changed"
 )
