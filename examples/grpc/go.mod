@@ -3,7 +3,7 @@ module github.com/interlok-ha/interlok-ha/examples/grpc
 go 1.27.0
 
 require (
-	github.com/interlok-ha/interlok-ha v0.0.0-20270108113400-7d43a01bcf3e
+	github.com/interlok-ha/interlok-ha v0.0.0-20270108173034-b963a391d329
 	github.com/interlok-ha/interlok-ha/profiler/grpc v0.0.0
 	google.golang.org/grpc v1.86.0
 )
