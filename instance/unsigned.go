@@ -64,7 +64,8 @@ func (p *formerPeers) observe(e election.Event) {
 
 // checkUnsigned returns an error if this instance has to exit because of an unsigned packet. p may be nil.
 func (p *formerPeers) checkUnsigned(packet *heartbeat.Packet) error {
-	if p == nil || p.hasStarted.Load() || !packet.State.Reigns() || !slices.Contains(p.atStart, packet.Name) {
+	isStarting := p != nil && !p.hasStarted.Load()
+	if !isStarting || !packet.State.Reigns() || !slices.Contains(p.atStart, packet.Name) {
 		return nil
 	}
 	return fmt.Errorf("the master %q has no cluster key, so this instance would run the service beside it; "+

@@ -80,7 +80,8 @@ func (a *app) askInstance(ctx context.Context, p *doctor.Machine) {
 
 	client := adminclient.New(found[0].Path)
 	status, err := client.Status(ctx)
-	if p.StatusError = err; err == nil {
+	p.StatusError = err
+	if err == nil {
 		p.Status = &status
 		list, _ := client.Members(ctx) // the checks do without the members
 		p.Members = list.Members

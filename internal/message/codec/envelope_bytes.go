@@ -188,7 +188,8 @@ func (m *Envelope) hasTagged() bool {
 	lists := len(m.Digests) + len(m.DoneBy) + len(m.Repeated) + len(m.Parcels)
 	texts := len(m.FailedStep) + len(m.PartOf) + len(m.doubtOf)
 	hasBytes := m.journal != nil || m.story != nil || m.trace != nil
-	return lists+texts > 0 || hasBytes || m.labelsDropped || m.hasSource()
+	hasFlags := m.labelsDropped || m.hasSource()
+	return lists+texts > 0 || hasBytes || hasFlags
 }
 
 // hasSource reports whether m has any of the fields that follow sourceTag.

@@ -102,7 +102,8 @@ func (m *Envelope) SetRecord(r *record.Record, buffer *[]byte) {
 
 	m.labelsDropped = r.Trace.LabelsDropped
 	journalSize := len(*buffer)
-	if *buffer = appendTrace(*buffer, r, m.Started); len(*buffer) > journalSize {
+	*buffer = appendTrace(*buffer, r, m.Started)
+	if len(*buffer) > journalSize {
 		m.trace = (*buffer)[journalSize:]
 	}
 }

@@ -20,7 +20,8 @@ type runRequest struct {
 func HasRequestsOf(ours, theirs []byte) bool {
 	own, ownOK := readRequests(ours)
 	other, otherOK := readRequests(theirs)
-	if !ownOK || !otherOK || other.Pages > own.Pages || own.InputDigest != other.InputDigest {
+	isSameRun := ownOK && otherOK && own.InputDigest == other.InputDigest
+	if !isSameRun || other.Pages > own.Pages {
 		return false
 	}
 

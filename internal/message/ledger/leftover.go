@@ -43,13 +43,15 @@ func (l *Ledger) Settle(key string, isDone bool) error {
 			*r = record.Record{Kind: record.Reported, Key: key, ID: key, Report: new(record.Report)}
 		}
 
-		switch stage := r.Stage(); {
+		stage := r.Stage()
+		canFail := stage == record.StageNew || stage == record.StageDone || stage.IsInFlight()
+		switch {
 		case stage == record.StageReplaced: // Its id belongs to another message.
 		case isDone && stage != record.StageDone:
 			r.MoveTo(record.StageDone, record.OnSettle)
 		case !isDone && stage == record.StageKept:
 			r.MoveTo(record.StageFinal, record.OnSettle)
-		case !isDone && (stage == record.StageNew || stage == record.StageDone || stage.IsInFlight()):
+		case !isDone && canFail:
 			r.MoveTo(record.StageFailed, record.OnSettle)
 		}
 		return l.saveEnded(r)

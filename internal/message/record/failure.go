@@ -65,7 +65,8 @@ func (r *Record) IsUnseen() bool {
 // returned without a status. Package net/http answers 200 in that case.
 func (r *Record) IsSilent() bool {
 	wroteNothing := r.Silent || (r.Origin() == FromRequest && r.Reason == NoStatus)
-	if !wroteNothing || r.Open || r.Entries() == 0 || len(r.Undos) > 0 {
+	hasWorked := r.Entries() > 0 && len(r.Undos) == 0
+	if !wroteNothing || r.Open || !hasWorked {
 		return false
 	}
 	return !slices.ContainsFunc(r.Effects, func(e Effect) bool { return e.State != EffectCompleted })

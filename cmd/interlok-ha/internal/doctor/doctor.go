@@ -125,7 +125,8 @@ func (p Machine) BypassesService() bool {
 // ExamineStart runs the checks of the next start that depend on the service and its user. `config check` runs them too.
 func (p Machine) ExamineStart(ctx context.Context) (cs Checks) {
 	if p.BypassesService() {
-		p.Service, p.Command = nil, nil
+		p.Service = nil
+		p.Command = nil
 	}
 
 	s := p.Settings

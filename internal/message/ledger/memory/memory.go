@@ -151,10 +151,11 @@ func (s *Store) write(key string, next stored) error {
 	c := s.cluster
 	before := c.records[key]
 	entersFlight := next.isInFlight && !before.isInFlight
+	isFull := c.MaxInFlight > 0 && c.inFlight >= c.MaxInFlight
 	switch {
 	case c.master != s:
 		return ledger.ErrNotMaster
-	case entersFlight && c.MaxInFlight > 0 && c.inFlight >= c.MaxInFlight && c.hasInFlight(next.decoded.Workflow):
+	case entersFlight && isFull && c.hasInFlight(next.decoded.Workflow):
 		return ErrFull
 	}
 

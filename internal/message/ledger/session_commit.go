@@ -1,0 +1,101 @@
+package ledger
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
+)
+
+// This file makes the answers that rely on a write wait for its commit.
+
+// Commit waits until the records on which the answers rely are committed, and then makes each answer final, or replaces
+// it by an error. All answers share one wait and one check of the lease. See [Answer.WaitsAlone] for the answers that
+// wait for something else.
+func (s *Session) Commit(all []Pending) {
+	l := s.ledger
+	if len(all) == 1 && all[0].Answer.awaitsSignal {
+		all[0].Answer = Answer{}
+		all[0].Err = l.awaitSignal()
+		return
+	}
+	if len(all) == 1 && all[0].Answer.list != nil {
+		all[0].Answer = all[0].Answer.list()
+		return
+	}
+
+	for i := range all {
+		if r := all[i].Answer.unsaved; r != nil {
+			all[i].Err = l.ensureSaved(r)
+		}
+	}
+
+	uncommitted, unreplicated := l.commitFor(all)
+
+	storesBody := func(p Pending) bool { return p.Answer.hasLargeReply }
+	if uncommitted == nil && slices.ContainsFunc(all, storesBody) {
+		l.findBodies()
+	}
+
+	term := l.term.Load()
+	left := l.leaseLeft(term)
+	for i := range all {
+		p := &all[i]
+		p.Err = cmp.Or(p.Err, uncommitted, p.Answer.refusal)
+		if p.Answer.needsSlave {
+			p.Err = cmp.Or(p.Err, unreplicated)
+		}
+		if left == 0 || p.Answer.term != term { // another master may lack the records
+			p.Err = ErrNotMaster
+		}
+		l.endWait(&p.Answer, p.Err)
+
+		if p.Err == nil {
+			p.Answer.Left = left
+			p.Answer.term = 0
+			p.Answer.unsaved = nil
+			p.Answer.publisher = nil
+			continue
+		}
+		p.Withdrawn = s.withdrawStart(&p.Answer, p.Err)
+		p.Answer = Answer{}
+	}
+}
+
+// commitFor waits for the one commit that these answers share. unreplicated refuses only those that need a slave.
+func (l *Ledger) commitFor(all []Pending) (uncommitted, unreplicated error) {
+	if len(all) == 1 && all[0].Answer.mayStayUncommitted {
+		l.store.TryCommit()
+		return nil, nil
+	}
+
+	needsSlave := func(p Pending) bool { return p.Answer.needsSlave }
+	if store, ok := l.store.(Replicated); ok && slices.ContainsFunc(all, needsSlave) {
+		return store.CommitOnSlave()
+	}
+	return l.store.Commit(), nil
+}
+
+// withdrawStart takes back the start of a message or a producer whose answer is not valid after all, and returns the
+// end that follows from that. It returns nil for any other answer.
+func (s *Session) withdrawStart(a *Answer, why error) call.Call {
+	switch {
+	case a.Until != nil:
+		s.withdraw(a.delivery)
+		return &call.End{Delivery: a.delivery, Outcome: call.Failed, Error: why.Error()}
+	case a.publisher != nil:
+		s.ledger.withdrawPublish(a.publisher, a.run, a.parcel)
+		return &call.PublishEnd{Delivery: a.delivery, Run: a.run, Outcome: call.Failed, Error: why.Error()}
+	}
+	return nil
+}
+
+// withdraw ends the reservation of a delivery whose start could not be committed, if it still exists.
+func (s *Session) withdraw(number uint64) {
+	s.ledger.store.Lock()
+	defer s.ledger.store.Unlock()
+	if r := s.open[number]; r != nil {
+		s.ledger.uncountStart(r)
+		s.release(number)
+	}
+}
