@@ -406,21 +406,22 @@ func readWriteRequest(
 }
 
 // readAll reads the request body, and fails if the body exceeds the given number of bytes.
+// After an error, it also returns the part that it has read.
 func readAll(w http.ResponseWriter, r *http.Request, most int64) ([]byte, error) {
 	b, err := io.ReadAll(http.MaxBytesReader(w, r.Body, most))
 	if err != nil {
 		w.Header().Set("Connection", "close") // ends the connection, because the rest of the body has not been read
 
 		if errors.Is(err, os.ErrDeadlineExceeded) {
-			return nil, &admin.Error{Kind: admin.KindSlow, Detail: "the body did not arrive in time"}
+			return b, &admin.Error{Kind: admin.KindSlow, Detail: "the body did not arrive in time"}
 		}
 		if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-			return nil, &admin.Error{
+			return b, &admin.Error{
 				Kind:   admin.KindTooLarge,
 				Detail: fmt.Sprintf("the body has more than %d bytes", most),
 			}
 		}
-		return nil, admin.Usage(fmt.Sprintf("read the body: %v", err), "")
+		return b, admin.Usage(fmt.Sprintf("read the body: %v", err), "")
 	}
 	return b, nil
 }

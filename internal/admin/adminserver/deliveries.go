@@ -1,11 +1,13 @@
 package adminserver
 
 import (
+	"cmp"
 	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"errors"
 	"flag"
 	"net/http"
+	"strconv"
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
@@ -40,17 +42,13 @@ func deliveryHandler[In, Out any](a *api, method func(admin.Deliveries, In) (Out
 		if !offered {
 			return nil, &admin.Error{Kind: admin.KindUnknown, Detail: "this instance accepts no deliveries"}
 		}
-		if err := readQuery(r, new(flag.FlagSet)); err != nil {
-			return nil, err
-		}
-
-		body, err := readAll(w, r, maxStepsBody)
-		if err != nil {
-			return nil, err
-		}
 
 		var request In
-		if err := decodeDelivery(body, &request); err != nil {
+		body, err := readAll(w, r, maxStepsBody)
+		if err == nil {
+			err = cmp.Or(readQuery(r, new(flag.FlagSet)), decodeDelivery(body, &request))
+		}
+		if err != nil {
 			if r.URL.Path == admin.DeliveriesEffect {
 				refuseEffect(owner.Deliveries(), body, err)
 			}
@@ -79,11 +77,12 @@ func decodeDelivery(body []byte, request any) error {
 // would otherwise complete its message without that effect.
 func refuseEffect(d admin.Deliveries, body []byte, why error) {
 	var caller struct {
-		Attempt string `json:"attempt"`
-		Inside  uint64 `json:"inside"`
+		Attempt string         `json:"attempt"`
+		Inside  jsontext.Value `json:"inside"` // Its wrong type may be the very error.
 	}
 
 	// The decoder keeps the fields that come before an error.
 	_ = json.Unmarshal(body, &caller, jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))
-	d.RefuseEffect(caller.Attempt, caller.Inside, why)
+	inside, _ := strconv.ParseUint(strings.Trim(string(caller.Inside), `"`), 10, 64)
+	d.RefuseEffect(caller.Attempt, inside, why)
 }

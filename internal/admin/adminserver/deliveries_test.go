@@ -128,21 +128,25 @@ func (r *refusalRecorder) RefuseEffect(attempt string, inside uint64, _ error) {
 }
 
 func TestAttemptLearnsOfAnEffectThatCannotBeDecoded(t *testing.T) {
-	bodies := []string{
-		`{"id":7,"call":2,"name":"ship","attempt":"a","inside":1}`,
-		`{"nme":"ship","call":2,"attempt":"a","inside":1}`,
-		`{"id":"\ud800","call":2,"name":"ship","attempt":"a","inside":1}`,
-		`{"attempt":"a","inside":1,"call":2,"name":"ship","id":"a 27" screen"}`,
+	requests := []struct{ query, body string }{
+		{body: `{"id":7,"call":2,"name":"ship","attempt":"a","inside":1}`},
+		{body: `{"nme":"ship","call":2,"attempt":"a","inside":1}`},
+		{body: `{"id":"\ud800","call":2,"name":"ship","attempt":"a","inside":1}`},
+		{body: `{"attempt":"a","inside":1,"call":2,"name":"ship","id":"a 27" screen"}`},
+		{body: `{"inside":"1","call":"2","name":"ship","attempt":"a"}`},
+		{body: `{"attempt":"a","inside":1,"call":2,"name":"ship","id":"` + strings.Repeat("x", maxStepsBody) + `"}`},
+		{query: "?id=7", body: `{"attempt":"a","inside":1,"call":2,"name":"ship"}`},
 	}
 
-	for _, body := range bodies {
+	for _, r := range requests {
 		steps := new(refusalRecorder)
 		api := newAPI(Config{Node: newFakeNode(), Steps: steps}, nil)
 
 		w := httptest.NewRecorder()
-		api.ServeHTTP(w, httptest.NewRequest(http.MethodPost, admin.DeliveriesEffect, strings.NewReader(body)))
-		if w.Code != http.StatusBadRequest || steps.refused != "a inside 1" {
-			t.Errorf("%s gets %d, and the refusal is noted for %q", body, w.Code, steps.refused)
+		target := admin.DeliveriesEffect + r.query
+		api.ServeHTTP(w, httptest.NewRequest(http.MethodPost, target, strings.NewReader(r.body)))
+		if w.Code/100 != 4 || steps.refused != "a inside 1" {
+			t.Errorf("%s %.80s gets %d, and the refusal is noted for %q", r.query, r.body, w.Code, steps.refused)
 		}
 	}
 }
