@@ -26,12 +26,23 @@ interface Ending {
   thrown?: unknown;
 }
 
+/** A call of an effect that has not returned. */
+interface Call {
+  name: string;
+  /** The number of the call whose function has made this one. */
+  inside?: number;
+  /** Resolves when the call returns or throws. */
+  ended: Promise<void>;
+  /** The first call inside this one that has failed without the instance's verdict. This one then has no result. */
+  failure?: Error;
+}
+
 /** One run of a handler. */
 interface Attempt {
   permission: Permission;
   lastCall: number;
-  /** The calls of effects that have not returned. Each promise resolves when its call does, or throws. */
-  running: Map<number, { name: string; ended: Promise<void> }>;
+  /** The calls of effects that have not returned, by their numbers. */
+  running: Map<number, Call>;
   /** The labels that no request has carried yet. */
   labels?: Record<string, string>;
   /** The first call that has failed without the instance's verdict. The message cannot end after it. */
@@ -62,7 +73,7 @@ export async function deliver<T>(
   const outer = scopes.getStore()?.attempt;
   if (outer && !outer.closed) {
     const error = new Error("a handler cannot call deliver; use an effect with an id, or a durable workflow");
-    outer.failure ??= error;
+    noteFailure(outer, error);
     throw error;
   }
 
@@ -102,7 +113,22 @@ async function awaitEffects(attempt: Attempt, returned: Ending): Promise<Ending>
   for (const { ended } of attempt.running.values()) { // This also visits the calls that are added meanwhile.
     await ended;
   }
-  return attempt.failure && returned.outcome !== "failed" ? { outcome: "failed", thrown: attempt.failure } : returned;
+  return overrule(returned, attempt.failure);
+}
+
+/** Returns the ending of a handler or an effect. It must not be stored if a call inside has had a failure. */
+function overrule(ending: Ending, failure: Error | undefined): Ending {
+  const isRepeatable = ending.outcome === "failed" || ending.outcome === "interrupted";
+  return failure && !isRepeatable ? { outcome: "failed", thrown: failure } : ending;
+}
+
+/** Keeps the message and the effects around the running code from completing, as the instance does after a refusal. */
+function noteFailure(attempt: Attempt, error: Error): void {
+  attempt.failure ??= error;
+  let outer = attempt.running.get(scopes.getStore()?.inside ?? 0);
+  for (; outer; outer = attempt.running.get(outer.inside ?? 0)) {
+    outer.failure ??= error;
+  }
 }
 
 /**
@@ -118,10 +144,14 @@ export async function effect<T>(
 ): Promise<Stored<T>> {
   const { attempt, inside } = currentScope(`the effect "${name}"`);
   const call = ++attempt.lastCall;
+  const isNested = attempt.running.has(inside ?? 0);
+  if (attempt.failure && !isNested) {
+    throw attempt.failure;
+  }
 
   // A call that comes after the handler has returned must not overtake the end of its attempt. Nor may it wait for that
   // end while other effects run, because one of them may be waiting for this call.
-  if (attempt.closed && !attempt.running.has(inside ?? 0)) {
+  if (attempt.closed && !isNested) {
     if (attempt.running.size > 0) {
       throw new Error(`the effect "${name}" does not run, because its handler has ended`);
     }
@@ -129,14 +159,15 @@ export async function effect<T>(
   }
 
   const ended = Promise.withResolvers<void>();
-  attempt.running.set(call, { name, ended: ended.promise });
+  attempt.running.set(call, { name, inside, ended: ended.promise });
   try {
-    const begun = await beginEffect(attempt, { call, name, id: idText(options.id), inside });
+    const begun = await beginEffect(attempt, { call, name, id: idText(options?.id), inside });
     if (begun.state !== "run") {
       return resultOf(begun, { outcome: "completed", value: begun.value }) as Stored<T>;
     }
 
-    const ending = await scopes.run({ attempt, inside: call }, () => runEffect(attempt, begun.key ?? "", fn));
+    const returned = await scopes.run({ attempt, inside: call }, () => runEffect(attempt, begun.key ?? "", fn));
+    const ending = overrule(returned, attempt.running.get(call)?.failure);
     return ((await report(attempt, "effect-end", { call }, ending, "unstored")) ?? null) as Stored<T>;
   } finally {
     attempt.running.delete(call);
@@ -237,7 +268,7 @@ async function send(attempt: Attempt, route: string, fields: object): Promise<An
   try {
     return await post(route, { attempt: attempt.permission.attempt, ...fields });
   } catch (error) {
-    attempt.failure ??= error as Error;
+    noteFailure(attempt, error as Error);
     throw error;
   }
 }

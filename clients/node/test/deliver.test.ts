@@ -188,6 +188,26 @@ test("calls in the wrong place fail", async () => {
   await assert.rejects(outer, failure("ordinary", /cannot call deliver/));
 });
 
+test("after a call that the instance never gets, no effect begins, and none around it completes", async () => {
+  const lostCalls = [
+    (): Promise<unknown> => effect("mail", () => fail("ran"), { id: "x".repeat(1_100_000) }),
+    (): Promise<unknown> => deliver(workflow, "inner", () => fail("ran")),
+  ];
+
+  for (const lostCall of lostCalls) {
+    const id = randomUUID();
+    const calls: string[] = [];
+    const careless = deliver(workflow, id, async () => {
+      await effect("ship", () => effect("pack", () => lostCall().catch(() => "skipped"))).catch(() => {});
+      await effect("fallback", () => calls.push("fallback")).catch(() => {});
+    });
+    await assert.rejects(careless, failure("ordinary", /more than 1048576 bytes|cannot call deliver/));
+
+    await deliver(workflow, id, () => effect("ship", () => effect("pack", () => calls.push("pack"))));
+    assert.deepEqual(calls, ["pack"]);
+  }
+});
+
 test("an operator finds a message by its labels", async () => {
   const id = randomUUID();
   await deliver(workflow, id, async () => {
