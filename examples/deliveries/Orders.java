@@ -81,8 +81,13 @@ interface Work<T> {
 
 /** One run of a handler, whose effects run one after the other. */
 class Attempt {
+    private static final int MAX_TEXT = 64 << 10;
+
     private final String name = UUID.randomUUID().toString();
     private int lastCall;
+
+    /** Why a request has failed. The instance may not know of it, so nothing may begin or complete afterwards. */
+    private volatile Exception failure;
 
     /**
      * Calls the handler unless the message has ended, and returns its value. That is null if none is stored. It throws
@@ -107,6 +112,10 @@ class Attempt {
 
     /** Calls the work with its idempotency key, unless it has completed for this message, and returns its result. */
     String effect(String effect, Work<String> work) throws Exception {
+        if (failure != null) {
+            throw failure;
+        }
+
         String call = "\"call\":" + ++lastCall + ",";
         long sent = System.nanoTime();
         String begun = post("effect", call + "\"name\":" + quote(effect));
@@ -123,16 +132,29 @@ class Attempt {
         String value;
         try {
             value = work.call();
+            if (failure != null) {
+                throw failure;
+            }
         } catch (Exception e) {
             String outcome = switch (e) {
-                case Permanent _ -> "permanent";
+                case Permanent _ when failure == null -> "permanent";
                 case InterruptedException _ when route.equals("effect-end") -> "interrupted";
                 default -> "failed";
             };
-            String error = Objects.requireNonNullElse(e.getMessage(), e.toString());
-            return resultOf(post(route, fields + "\"outcome\":" + quote(outcome) + ",\"error\":" + quote(error)), null);
+            return reportError(route, fields, outcome, Objects.requireNonNullElse(e.getMessage(), e.toString()));
+        }
+
+        // The instance would not store this value, and might not even read the request.
+        if (value != null && value.length() > MAX_TEXT) {
+            String outcome = route.equals("effect-end") ? "unstored" : "failed";
+            return reportError(route, fields, outcome, "the value has more than " + MAX_TEXT + " characters");
         }
         return resultOf(post(route, fields + "\"outcome\":\"completed\",\"value\":" + quote(value)), value);
+    }
+
+    private String reportError(String route, String fields, String outcome, String text) throws Exception {
+        String error = text.substring(0, Math.min(text.length(), MAX_TEXT));
+        return resultOf(post(route, fields + "\"outcome\":" + quote(outcome) + ",\"error\":" + quote(error)), null);
     }
 
     private String resultOf(String answer, String value) throws Exception {
@@ -180,7 +202,12 @@ class Attempt {
     }
 
     private String post(String route, String fields) throws Exception {
-        return exchange(route, "{\"attempt\":" + quote(name) + "," + fields + "}");
+        try {
+            return exchange(route, "{\"attempt\":" + quote(name) + "," + fields + "}");
+        } catch (Exception e) {
+            failure = e;
+            throw e;
+        }
     }
 
     private String exchange(String route, String body) throws Exception {

@@ -30,8 +30,11 @@ effect() {
 	# The script does not renew its permission, so the call has to end within the time that the answer grants.
 	if result=$(curl -fsS --max-time "$(jq '.forMs / 1000' <<<"$answer")" \
 		-H "Idempotency-Key: $(jq -r .key <<<"$answer")" --data-raw "$3" "$PARTNER/$2" 2>&1); then
-		post effect-end '$call, outcome: "completed", $value' --argjson call "$1" --arg value "$result" >/dev/null &&
-			echo "$result"
+		# If the result is too large to send, the message is given up, because the call would be repeated forever.
+		post effect-end '$call, outcome: "completed", $value' --argjson call "$1" --arg value "$result" >/dev/null ||
+			post effect-end '$call, outcome: "unstored", error: "it cannot be sent"' --argjson call "$1" >/dev/null ||
+			return
+		echo "$result"
 	else
 		post effect-end '$call, outcome: "failed", $error' --argjson call "$1" --arg error "$result" >/dev/null
 		return 1

@@ -1,11 +1,17 @@
 package languages
 
 import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -70,4 +76,74 @@ func TestShellThroughAKill(t *testing.T) {
 	want := "o-17 was done: " + receiptOf("o-17") + "\no-18 is done: " + receiptOf("o-18")
 	lab.Wait(t, "the output "+want, patience, func() bool { return strings.TrimSpace(read(t, gate+".out")) == want })
 	wantOnlyShipmentRepeated(t, p, "o-18")
+}
+
+// javaChecks replaces the service of the Java example. It prints the outcome of each attempt.
+const javaChecks = `
+void print(String id, Work<Attempt> handler) {
+    try {
+        IO.println(id + " is done: " + new Attempt().deliver("orders", id, "", handler));
+    } catch (Exception e) {
+        IO.println(id + " has failed: " + e.getMessage());
+    }
+}
+
+void main() throws IOException {
+    print("large", attempt -> attempt.effect("charge", _ -> "x".repeat(2 << 20)));
+    print("large", _ -> "again");
+    print("lost", attempt -> {
+        try {
+            Thread.currentThread().interrupt(); // The request fails in the client.
+            attempt.effect("mail", _ -> "");
+        } catch (Exception _) {
+            Thread.interrupted();
+        }
+        return "without its effect";
+    });
+}
+`
+
+func TestJavaNeitherRepeatsNorLosesAnEffectWhoseRequestFails(t *testing.T) {
+	system.Test(t)
+	t.Parallel()
+
+	source := filepath.Join(t.TempDir(), "Checks.java")
+	client := strings.Replace(read(t, example(t, "Orders.java")), "void main()", "void serve()", 1)
+	must(t, os.WriteFile(source, []byte(client+javaChecks), 0o600))
+
+	got := outputOf(t, nil, "lost ", "java", "-XX:TieredStopAtLevel=1", source)
+	for _, want := range []string{"large has failed: the message waits for an operator", "lost has failed"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("the output lacks %q:\n%s", want, got)
+		}
+	}
+}
+
+func TestShellDoesNotRepeatAnEffectWhoseResultIsTooLarge(t *testing.T) {
+	system.Test(t)
+	t.Parallel()
+
+	var calls atomic.Int32
+	p := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		calls.Add(1)
+		_, _ = io.WriteString(w, strings.Repeat("x", 200<<10)) // No argument of a program can have this size.
+	}))
+	defer p.Close()
+
+	env := []string{"PARTNER=" + p.URL, "no_proxy=*"}
+	outputOf(t, env, "waits for an operator", "bash", example(t, "orders.sh"), "o-17")
+	if n := calls.Load(); n != 1 {
+		t.Errorf("the partner got %d calls, want 1", n)
+	}
+}
+
+// outputOf runs a command under a master, and returns its output as soon as that contains the text.
+func outputOf(t *testing.T, env []string, text string, command ...string) string {
+	out := filepath.Join(t.TempDir(), "out")
+	must(t, os.WriteFile(out, nil, 0o600))
+
+	command = append([]string{"sh", "-c", `"$@" >>"$0" 2>&1; exec sleep 600`, out}, command...)
+	lab.New(t, lease...).Run(lab.Run{Name: "a", Command: command, Env: env}).WaitState(admin.StateMaster, patience)
+	lab.Wait(t, "the output "+text, patience, func() bool { return strings.Contains(read(t, out), text) })
+	return read(t, out)
 }
