@@ -47,39 +47,35 @@ func (c *core) wouldArchive(o *divergedEntry) (forLast, forEarlier bool) {
 	return ok && isRetained(item), slices.ContainsFunc(item.Others, isRetained)
 }
 
-// lastArchived returns the number of the last record that has written the id to the archive, or 0 if the archive lacks
-// the id.
-func (c *core) lastArchived(id string) (n uint64) {
-	if a := c.local.archive; a != nil {
-		for _, segment := range a.segmentsWith(archive.HashOf(id, "")) {
-			n = max(n, segment.recordNumber)
-		}
+// archivedSinceFork returns the last record since the two logs diverged that has archived the id of the diverged entry
+// o for the workflow of o, or 0. An earlier item, or that of another workflow, says nothing about the work of o. isDone
+// says that such an item is a completion. Any other may also be the failure that o has retried.
+func (c *core) archivedSinceFork(o *divergedEntry) (last uint64, isDone bool) {
+	if c.summarize == nil || c.cfg.WorkflowOf == nil || c.local.archive == nil || o.table != DefaultName {
+		return 0, false
 	}
-	return n
+
+	// The key is nearly always the id. It is tried first, because a summarizer may take the value for an evicted one.
+	if last, isDone = c.archivedAs(archive.HashOf(o.key, ""), o); last > 0 {
+		return last, isDone
+	}
+	if item, ok := c.summarize(o.value); ok {
+		return c.archivedAs(item.Hash, o)
+	}
+	return 0, false
 }
 
-// archivedSinceFork reports whether the archive has received the id of the diverged entry o, for the workflow of o,
-// since the two logs diverged. An earlier item, or that of another workflow, says nothing about the work of o. isDone
-// says that such an item is a completion. Any other may also be the failure that o has retried.
-func (c *core) archivedSinceFork(o *divergedEntry) (hasEnded, isDone bool) {
-	if c.summarize == nil || c.cfg.WorkflowOf == nil || c.local.archive == nil || o.table != DefaultName {
-		return false, false
-	}
-
-	item, ok := c.summarize(o.value)
-	if !ok { // Such a message is archived only once it is done, and its key is its id.
-		item.Hash = archive.HashOf(o.key, "")
-	}
-
+// archivedAs is like archivedSinceFork for the id that has the given hash.
+func (c *core) archivedAs(id archive.Hash, o *divergedEntry) (last uint64, isDone bool) {
 	workflow := c.cfg.WorkflowOf(o.value)
-	for _, e := range c.local.archive.segmentsWith(item.Hash) {
+	for _, e := range c.local.archive.segmentsWith(id) {
 		s := archive.Parse(e.value())
 		if e.recordNumber > c.local.forks[o.term].lastCommonRecord && bytes.Equal(s.Workflow, workflow) {
-			hasEnded = true
+			last = max(last, e.recordNumber)
 			isDone = isDone || c.isCompletion(s.Outcome)
 		}
 	}
-	return hasEnded, isDone
+	return last, isDone
 }
 
 // wouldBeForgotten reports whether the limits of t would have removed every trace of a finished diverged entry by now.

@@ -177,3 +177,45 @@ func TestArchiveEndsOnlyTheWorkThatItStandsFor(t *testing.T) {
 		})
 	}
 }
+
+// A master has evicted the record of an id, and adopts a failed delivery of it. Only what the same workflow has ended
+// since the fork replaces that failure, whichever key the failure has.
+func TestArchiveReplacesOnlyTheFailureThatItStandsFor(t *testing.T) {
+	for _, tt := range []struct {
+		name, key, workflow string
+		isBeforeFork        bool
+		want                string
+	}{
+		{"it is done", "k", "orders", false, "missing"},
+		{"it is done, and has a second key", "k (orders)", "orders", false, "missing"},
+		{"another workflow is done", "k", "billing", false, "orders:failed"},
+		{"it was begun again", "k", "orders", true, "orders:failed"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			hash := archive.HashOf("k", "")
+			m := newAdoptingMaster(t, doneWins, withWorkflowPrefixes)
+			m.cache.summarize = func([]byte) (archive.Item, bool) {
+				return archive.Item{Workflow: "orders", Hash: hash}, true
+			}
+
+			segment := archive.Segment{Workflow: []byte(tt.workflow), Outcome: []byte("done")}
+			e := m.logWrite(m.addArchive(), "segment", string(segment.Encode([]archive.Hash{hash})), 200, asFinished)
+			lastCommon := e.recordNumber - 1
+			if tt.isBeforeFork {
+				lastCommon = e.recordNumber
+			}
+
+			o := storeDiverged(tt.key, "orders:failed", asFinished)
+			o.originalRecord = lastCommon + 1
+			m.noteFork(lastCommon, []termSpan{{term: o.term, firstRecord: 1}}, o.originalRecord)
+			m.adopt(o)
+
+			if got := m.current(tt.key); got != tt.want {
+				t.Errorf("the entry is %q, want %q", got, tt.want)
+			}
+			if got := m.cache.emitted(EventMaybeLost); len(got) > 0 {
+				t.Errorf("the warnings are %v, want none", got)
+			}
+		})
+	}
+}

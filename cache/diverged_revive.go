@@ -62,8 +62,8 @@ func (c *divergedAdopter) mayHaveCompleted(t *table, o *divergedEntry) bool {
 	isAwaited := c.cfg.Awaited != nil && c.cfg.Awaited(o.key)
 	if !c.cfg.Quorum && !isAwaited {
 		if forLast, _ := c.wouldArchive(o); forLast {
-			hasEnded, _ := c.archivedSinceFork(o)
-			return hasEnded
+			archived, _ := c.archivedSinceFork(o)
+			return archived > 0
 		}
 	}
 

@@ -123,7 +123,8 @@ func (c *divergedAdopter) historyOf(t *table, o *divergedEntry) keySinceFork {
 	switch e := t.peek(t.keyOfDiverged(o)); {
 	case e == nil && isMessage: // A removed message that returns does no harm, because it is finished.
 		lastChange, _ = c.local.removals.lastChange(completionKey(t.cacheIndex, o.key))
-		lastChange = max(lastChange, c.lastArchived(o.key))
+		archived, _ := c.archivedSinceFork(o)
+		lastChange = max(lastChange, archived)
 	case e == nil:
 		lastChange, unknownUpTo = c.lastChangeOfMissingKey(t, o.key, fork.lastCommonRecord)
 	case o.isRemoval || isMessage == t.encodesMessage(e.key(), e.value()):
