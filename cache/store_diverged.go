@@ -284,8 +284,8 @@ func (o *divergedEntry) append(b []byte) []byte {
 // finished. The two logs diverged at the record with the number fork. If work was in flight before that, the newer copy
 // had its entry too. Entries in flight are never evicted, so if the newer copy now lacks the key, the work has ended.
 //
-// The diverged entries stay listed, because this copy may have restarted the work in a record that is no longer in
-// memory. For pause and the result, see findDiverged.
+// A retry after the fork is new work, because the newer copy may have evicted the failure. The diverged entries stay
+// listed. For pause and the result, see findDiverged.
 func (r *replica) markCompletedDiverged(all []*divergedEntry, newer *replica, fork uint64, pause func() bool) bool {
 	if len(all) == 0 || fork == 0 || !r.log.HasAllAfter(fork) {
 		return true
@@ -301,7 +301,7 @@ func (r *replica) markCompletedDiverged(all []*divergedEntry, newer *replica, fo
 		inThisLog := r.diverged[o.divergedID] != o
 		isDeclared := other != nil && other.declaredInLog
 		replicated := isDeclared && !other.partlyReplicated && !own.partlyReplicated
-		isCandidate := o.inFlight && inThisLog && replicated
+		isCandidate := o.inFlight && inThisLog && replicated && own.restartedAt[o.key] <= fork
 		if isCandidate && other.peek(other.keyOfDiverged(o)) == nil {
 			key := completionKey(own.cacheIndex, o.key)
 			lacking[key] = cmp.Or(lacking[key], new(work))

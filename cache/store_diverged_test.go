@@ -361,6 +361,49 @@ func TestOnlyAWriteBeginsFinishedWorkAgain(t *testing.T) {
 	}
 }
 
+// The old copy's log begins at the fork, and the newer copy lacks k. That shows an end of the work only if k was in
+// flight at the fork. A failure may have been evicted, and the old copy's retry is then new work.
+func TestRetryAfterTheForkIsNewWorkAlthoughTheLogLacksTheFailure(t *testing.T) {
+	for _, tt := range []struct {
+		name            string
+		retriesUpToFork bool
+		want            string
+	}{
+		{"the retry is behind the fork", false, "k=step in flight"},
+		{"the retry is the last common record", true, "k=step completed"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			old := newStoreCopy(t)
+			old.finish("k", "failed")
+			if tt.retriesUpToFork {
+				old.begin("k", "retried")
+			}
+			old.forgetLog()
+			fork := old.log.Last()
+
+			old.begin("k", "retried")
+			old.begin("k", "step")
+			if got := old.divergedFrom(newStoreCopy(t), fork); got != tt.want {
+				t.Errorf("diverged = %q, want %q", got, tt.want)
+			}
+		})
+	}
+}
+
+func TestRetryIsForgottenWhenItsWorkEnds(t *testing.T) {
+	c := newStoreCopy(t)
+	for _, key := range []string{"finished", "removed", "running"} {
+		c.finish(key, "failed")
+		c.begin(key, "retried")
+	}
+	c.finish("finished", "done")
+	c.logOp(oplog.OpRemove, "removed")
+
+	if got := c.defaultTable().restartedAt; len(got) != 1 || got["running"] == 0 {
+		t.Errorf("the noted retries are %v, want only the running one", got)
+	}
+}
+
 func TestDivergedMessageBelongsToTheAlternateKeyIfAMapEntryHasItsID(t *testing.T) {
 	for value, want := range map[string]string{"message id": alternateKey("id"), "another entry": "id"} {
 		t.Run(value, func(t *testing.T) {
