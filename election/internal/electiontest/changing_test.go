@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
@@ -15,6 +16,7 @@ import (
 // state, and replaced under their own names while they still run, during splits and crashes. There is one
 // master at most.
 func TestChangingChaos(t *testing.T) {
+	previous := fmt.Sprint("release=", release.OldestLevel)
 	for _, c := range effort.Every(8, []struct{ name, machines, kinds string }{
 		{"quorum 2 and 3", "a b c d e", "quorum=2,quorum=3"},
 		{"quorum, votes and voters", "a b c d e", "quorum=2,quorum=3,quorum=2 votes=2,quorum=3 votes=0,quorum=2 voters=a;b;c,quorum=2 voters=c;d;e"},
@@ -22,8 +24,8 @@ func TestChangingChaos(t *testing.T) {
 		{"replaced, three", "a b c", "quorum=2,quorum=2 twin"},
 		{"replaced, five", "a b c d e", "quorum=3,quorum=3 twin"},
 		{"replaced, with a spare", "a b c d", "quorum=2,quorum=2 twin"},
-		{"releases", "a b c", "quorum=2,quorum=2 release=13"},
-		{"releases of five", "a b c d e", "quorum=3,quorum=3 release=13"},
+		{"releases", "a b c", "quorum=2,quorum=2 " + previous},
+		{"releases of five", "a b c d e", "quorum=3,quorum=3 " + previous},
 	}) {
 		t.Run(c.name, func(t *testing.T) {
 			sum := new(total)
