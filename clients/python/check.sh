@@ -7,6 +7,7 @@ root=$(cd "$(dirname "$0")/../.." && pwd)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cp -r "$(dirname "$0")" "$work/package"
+export CHECKOUT=$root # The tests read the recordings of earlier releases there.
 cd "$work/package"
 python3 -m venv "$work/venv"
 PATH=$work/venv/bin:$PATH

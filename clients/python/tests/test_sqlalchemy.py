@@ -4,6 +4,7 @@ import contextlib
 import copy
 import functools
 import json
+import os
 import pathlib
 import pickle
 import re
@@ -40,7 +41,8 @@ class Line(SQLModel, table=True):
 
 def recorded(release: str, which: str) -> Order:
     """Return an order as a release has stored it. "loaded" had a line, and "draft" was never in the database."""
-    rows = pathlib.Path(__file__).parents[3] / "test/compat/stored/testdata" / release / "rows.json"
+    checkout = pathlib.Path(os.environ.get("CHECKOUT") or pathlib.Path(__file__).parents[3])
+    rows = checkout / "test/compat/stored/testdata" / release / "rows.json"
     return _values.load("it", json.loads(rows.read_text())[which], Order)
 
 
