@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,8 +13,10 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
@@ -128,19 +131,26 @@ func TestImportAsideFollowsAMessage(t *testing.T) {
 	c := lab.New(t, lab.Fast...)
 	a := c.Start("a")
 	c.Settled(soon)
-	client, file := adminclient.New(c.Socket("a")), filepath.Join(c.StateDir("a"), "cache.copy")
+	file := filepath.Join(c.StateDir("a"), "cache.copy")
 	read := func() []byte { b, _ := os.ReadFile(file); return b }
-	report := func(key string, state mirror.State) {
-		value, err := mirror.Message{ID: strings.TrimSuffix(key, side), State: state}.MarshalBinary()
+
+	// A plain put onto a message is refused, so the test writes as an import does.
+	write := func(key string, value []byte, inFlight bool) {
+		entry := cache.Entry{Key: key, Value: value, InFlight: inFlight}
+		line, err := json.Marshal(cacheentry.NewCacheLine(admin.DefaultCache, &entry))
 		if err == nil {
-			err = client.CachePut(t.Context(), admin.DefaultCache, key, value, state == mirror.InFlight, 0)
+			_, err = cacheImport(c, append(line, '\n'))
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
+	report := func(key string, state mirror.State) {
+		value, _ := mirror.Message{ID: strings.TrimSuffix(key, side), State: state}.MarshalBinary() // It is valid.
+		write(key, value, state == mirror.InFlight)
+	}
 	put := func(key, value string) {
-		c.Do("cache", "put", key, value)
+		write(key, []byte(value), false)
 		lab.Wait(t, value+" is on disk", soon, func() bool { return bytes.Contains(read(), []byte(value)) })
 	}
 	report("moved-before", mirror.InFlight)
