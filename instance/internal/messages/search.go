@@ -52,6 +52,8 @@ func (s *deepSearch) finds(m *codec.Envelope) (isFound, lacksErrors bool) {
 		return false, false
 	case strings.HasPrefix(strings.ToLower(m.ID), s.request): // The id of an HTTP request begins with its key.
 		return true, false
+	case m.HasSucceededAtOnce() && !s.isEffectKey: // This spares a search the journals of nearly all messages.
+		return false, false
 	}
 
 	r := m.Record()

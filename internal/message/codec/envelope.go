@@ -110,6 +110,13 @@ func (m *Envelope) HasLooseEnd() bool { return m.journalFlags()&flagLoose != 0 }
 // HasOverruledCancel reports whether record.Record.OverruledCancel is set.
 func (m *Envelope) HasOverruledCancel() bool { return m.journalFlags()&flagOverruled != 0 }
 
+// HasSucceededAtOnce reports whether a delivery has completed its message without a failed attempt before. Its record
+// then has no error, because it keeps no history, and its effects have dropped their results.
+func (m *Envelope) HasSucceededAtOnce() bool {
+	hasHistory := m.story != nil || len(m.Steps) > 0
+	return m.State == Done && !hasHistory && m.journalFlags()&flagOpen == 0
+}
+
 // journalFlags returns the number with which the journal begins, or 0 if there is none.
 func (m *Envelope) journalFlags() uint64 {
 	flags, _ := binary.Uvarint(m.journal)

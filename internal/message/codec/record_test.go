@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
@@ -75,6 +76,12 @@ func TestShortcutsAgreeWithTheRecords(t *testing.T) {
 		r := Load("key", v.Value)
 		if IsStranded(v.Value) != r.IsStranded() || IsDropped(v.Value) != (r.Reason == record.Dropped) {
 			t.Errorf("IsStranded or IsDropped disagrees with %+v", r)
+		}
+
+		hasResult := func(e record.Effect) bool { return e.Result != nil }
+		hasErrors := r.EncodedStory != nil || slices.ContainsFunc(r.Effects, hasResult)
+		if envelope, _ := Decode(v.Value); envelope.HasSucceededAtOnce() && hasErrors {
+			t.Errorf("HasSucceededAtOnce hides the errors of %+v", r)
 		}
 
 		for c := range record.Concerns {
