@@ -46,7 +46,7 @@ func TestCommitModel(t *testing.T) {
 	if runtime.GOOS == "linux" {
 		needed = append(needed, "torn sectors")
 	}
-	for _, what := range append(needed, "holds", "ended work", "evicted work", "pulls from peers") {
+	for _, what := range append(needed, "holds", "callbacks", "ended work", "evicted work", "pulls from peers") {
 		if total[what] == 0 && runs >= 12 {
 			t.Errorf("no schedule had any %s", what)
 		}
@@ -497,7 +497,7 @@ func (m *commitModel) check() {
 	defer m.mu.Unlock()
 	for _, key := range slices.Sorted(maps.Keys(m.committed)) {
 		named := m.master.named
-		if strings.HasPrefix(key, "holds") {
+		if strings.HasPrefix(key, "holds") || strings.HasPrefix(key, "callbacks") {
 			named = m.master.async
 		}
 		if e, _ := named.Get(key); number(e.Value) < m.committed[key] {
@@ -528,6 +528,7 @@ func (m *commitModel) serve(p *member) {
 		m.clients.Go(func() { m.write(ctx, c, named, "puts") })
 		m.clients.Go(func() { m.write(ctx, c, named, "swaps") })
 		m.clients.Go(func() { m.write(ctx, c, async, "holds") })
+		m.clients.Go(func() { m.write(ctx, c, async, "callbacks") })
 		m.clients.Go(func() { m.work(ctx, c) })
 		m.clients.Go(func() { m.read(ctx, named) })
 		_ = named.Watch(ctx, func(changes []cache.Change) { // it ends with the term
@@ -559,6 +560,10 @@ func (m *commitModel) write(ctx context.Context, c *cache.Cache, named *cache.Na
 			var at cache.Pos
 			if at, err = named.Write(call, key, value, false); err == nil {
 				err = c.Held(call, at)
+			}
+		case "callbacks":
+			if _, err = named.Write(call, key, value, false); err == nil {
+				err = awaitCallback(named)
 			}
 		default:
 			err = named.Put(call, key, value)

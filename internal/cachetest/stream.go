@@ -211,6 +211,12 @@ func (s *stream) Write(p []byte) (int, error) {
 	}
 }
 
+// TryWrite implements nonblock.Writer.
+func (s *stream) TryWrite(p []byte) int {
+	n, _, _, _ := s.tryWrite(p)
+	return n
+}
+
 func (s *stream) tryWrite(p []byte) (n int, wait time.Time, woken chan struct{}, err error) {
 	s.f.mu.Lock()
 	defer s.f.mu.Unlock()

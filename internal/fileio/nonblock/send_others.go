@@ -1,0 +1,5 @@
+//go:build !unix
+
+package nonblock
+
+func send(uintptr, []byte) int { return 0 }
