@@ -1,12 +1,13 @@
 package adminserver
 
 import (
-	"cmp"
 	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"errors"
 	"flag"
+	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -16,46 +17,80 @@ import (
 // deliveriesOwner is a [Steps] that also accepts deliveries over HTTP.
 type deliveriesOwner interface{ Deliveries() admin.Deliveries }
 
-// deliveryRoutes returns the routes of deliveries. Only the number of connections limits them, because an effect whose
-// end is turned away would be repeated.
-func (a *api) deliveryRoutes() []route {
-	begin := func(w http.ResponseWriter, r *http.Request) (any, error) {
-		pid, _ := callerPID(r) // A caller from the network has none.
-		return deliveryHandler(a, func(d admin.Deliveries, request admin.DeliveryBegin) (admin.DeliveryAnswer, error) {
-			return d.Begin(pid, request)
-		})(w, r)
-	}
+// deliveryMethod carries out a request for one route. pid is the process of the caller, if that is known.
+type deliveryMethod func(d admin.Deliveries, pid int, body []byte) (answer any, _ error)
 
-	return []route{
-		{"POST", admin.DeliveriesBegin, begin},
-		{"POST", admin.DeliveriesEffect, deliveryHandler(a, admin.Deliveries.BeginEffect)},
-		{"POST", admin.DeliveriesEffectEnd, deliveryHandler(a, admin.Deliveries.EndEffect)},
-		{"POST", admin.DeliveriesEnd, deliveryHandler(a, admin.Deliveries.End)},
-		{"POST", admin.DeliveriesRenew, deliveryHandler(a, admin.Deliveries.Renew)},
+// deliveryMethods has the method for the path of each route.
+var deliveryMethods = map[string]deliveryMethod{
+	admin.DeliveriesBegin:     beginDelivery,
+	admin.DeliveriesEffect:    beginEffect,
+	admin.DeliveriesEffectEnd: withDecodedBody(admin.Deliveries.EndEffect),
+	admin.DeliveriesEnd:       withDecodedBody(admin.Deliveries.End),
+	admin.DeliveriesRenew:     withDecodedBody(admin.Deliveries.Renew),
+}
+
+func beginDelivery(d admin.Deliveries, pid int, body []byte) (any, error) {
+	var request admin.DeliveryBegin
+	if err := decodeDelivery(body, &request); err != nil {
+		return nil, err
+	}
+	return d.Begin(pid, request)
+}
+
+func beginEffect(d admin.Deliveries, _ int, body []byte) (any, error) {
+	var request admin.EffectBegin
+	if err := decodeDelivery(body, &request); err != nil {
+		refuseEffect(d, body, err)
+		return nil, err
+	}
+	return d.BeginEffect(request)
+}
+
+// withDecodedBody adapts a method of [admin.Deliveries] that needs only its request.
+func withDecodedBody[In, Out any](method func(admin.Deliveries, In) (Out, error)) deliveryMethod {
+	return func(d admin.Deliveries, _ int, body []byte) (any, error) {
+		var request In
+		if err := decodeDelivery(body, &request); err != nil {
+			return nil, err
+		}
+		return method(d, request)
 	}
 }
 
-// deliveryHandler returns the handler that passes the body of a request to a method of [admin.Deliveries].
-func deliveryHandler[In, Out any](a *api, method func(admin.Deliveries, In) (Out, error)) handler {
-	return func(w http.ResponseWriter, r *http.Request) (any, error) {
-		owner, offered := a.Steps.(deliveriesOwner)
-		if !offered {
-			return nil, &admin.Error{Kind: admin.KindUnknown, Detail: "this instance accepts no deliveries"}
-		}
-
-		var request In
-		body, err := readAll(w, r, maxStepsBody)
-		if err == nil {
-			err = cmp.Or(readQuery(r, new(flag.FlagSet)), decodeDelivery(body, &request))
-		}
-		if err != nil {
-			if r.URL.Path == admin.DeliveriesEffect {
-				refuseEffect(owner.Deliveries(), body, err)
-			}
-			return nil, err
-		}
-		return method(owner.Deliveries(), request)
+// deliveryRoutes returns the routes of deliveries. Only the number of connections limits them, because an effect whose
+// end is turned away would be repeated.
+func (a *api) deliveryRoutes() (all []route) {
+	for _, path := range slices.Sorted(maps.Keys(deliveryMethods)) {
+		all = append(all, route{"POST", path, a.deliver})
 	}
+	return all
+}
+
+// deliver is the handler of all routes of deliveries.
+func (a *api) deliver(w http.ResponseWriter, r *http.Request) (any, error) {
+	owner, offered := a.Steps.(deliveriesOwner)
+	if !offered {
+		return nil, &admin.Error{Kind: admin.KindUnknown, Detail: "this instance accepts no deliveries"}
+	}
+
+	deliveries := owner.Deliveries()
+	pid, _ := callerPID(r) // A caller from the network has none.
+	if opensDeliveryStream(r) {
+		stream := deliveryStream{deliveries: deliveries, pid: pid, log: a.Log}
+		return nil, stream.serve(r.Context(), w)
+	}
+
+	body, err := readAll(w, r, maxStepsBody)
+	if err == nil {
+		err = readQuery(r, new(flag.FlagSet))
+	}
+	if err != nil {
+		if r.URL.Path == admin.DeliveriesEffect {
+			refuseEffect(deliveries, body, err)
+		}
+		return nil, err
+	}
+	return deliveryMethods[r.URL.Path](deliveries, pid, body)
 }
 
 // decodeDelivery decodes the body of a request. It rejects invalid Unicode, because replacing that would give two
