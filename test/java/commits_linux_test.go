@@ -114,6 +114,58 @@ func TestProducerWaitsForRoomInTheCache(t *testing.T) {
 	}
 }
 
+// The instance answers nothing until many threads wait for a fence, so those have to share a request. It refuses the
+// first try of every third fence, and no producer may publish after such an answer.
+func TestManyProducersShareRequests(t *testing.T) {
+	dir := t.TempDir()
+	var mu sync.Mutex
+	tries, granted := map[string]int{}, map[string]bool{}
+	mostFences := 0
+
+	cmd := mockInstance(t, dir, "crowd", func(_ *http.Request, body string) (int, string) {
+		var steps []admin.Step
+		_ = json.Unmarshal([]byte(body), &steps) // The other routes get no steps.
+		for len(steps) > 0 && count(journal(t, dir), "crowded") == 0 && t.Context().Err() == nil {
+			time.Sleep(10 * time.Millisecond)
+		}
+
+		mu.Lock()
+		defer mu.Unlock()
+		mostFences = max(mostFences, strings.Count(body, `"fence"`))
+		for taken, s := range steps {
+			if !s.Fence {
+				continue
+			}
+
+			isPublished := func(l line) bool { return l.what == "published" && l.where == s.Step }
+			if slices.ContainsFunc(journal(t, dir), isPublished) {
+				t.Errorf("%s has published before its fence was answered", s.Step)
+			}
+
+			tries[s.Step]++
+			if tries[s.Step] == 1 && len(tries)%3 == 0 {
+				return http.StatusServiceUnavailable, fmt.Sprintf(`{"kind":"no-replica","taken":%d}`, taken)
+			}
+			granted[s.Step] = true
+		}
+		return http.StatusOK, `{"fence":{"token":"t","forMs":1000}}`
+	})
+
+	cmd.Args[slices.Index(cmd.Args, "Limits")] = "Commits"
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("the adapter has ended with %v\n%s", err, out)
+	}
+
+	mu.Lock()
+	defer mu.Unlock()
+	if published := count(journal(t, dir), "published"); published != 40 || len(granted) != 40 {
+		t.Errorf("%d fences were granted for %d publishes, want 40 for 40", len(granted), published)
+	}
+	if mostFences < 2 {
+		t.Error("no request had several fences")
+	}
+}
+
 // The instance takes only the reports of one message, until the adapter stalls. That message must not wait for others.
 func TestFloodLeavesOutNoMessage(t *testing.T) {
 	dir := t.TempDir()

@@ -4,6 +4,7 @@ import com.adaptris.core.Service;
 import com.adaptris.core.WorkflowImp;
 import com.adaptris.core.services.splitter.MessageSplitterImp;
 import java.nio.file.Paths;
+import java.util.Arrays;
 
 /** Commits FOLDER CASE: an adapter whose messages wait for the instance. It writes the journal of {@link Main}. */
 public class Commits {
@@ -19,6 +20,9 @@ public class Commits {
         break;
       case "flood":
         flood();
+        break;
+      case "crowd":
+        crowd();
         break;
       case "cancel":
         awaitCancels();
@@ -49,6 +53,20 @@ public class Commits {
     failing.handler.limit = 0;
     failing.onAdaptrisMessage(Cases.message("m"));
     Main.write("confirmed", "failed", "-");
+  }
+
+  /** Publishes 40 messages at once, and writes "crowded" when all but four wait for a shared request. */
+  static void crowd() throws InterruptedException {
+    Thread[] consumers = new Thread[40];
+    for (int i = 0; i < consumers.length; i++) {
+      WorkflowImp workflow = Cases.workflow("w" + i, Cases.to("out" + i));
+      AdaptrisMessage message = Cases.message("m" + i);
+      consumers[i] = new Thread(() -> workflow.onAdaptrisMessage(message));
+    }
+    for (Thread consumer : consumers) consumer.start();
+    while (Arrays.stream(consumers).filter(c -> c.getState() == Thread.State.WAITING).count() < 36) Main.sleep(10);
+    Main.write("crowded", "-", "-");
+    for (Thread consumer : consumers) consumer.join();
   }
 
   /** Runs messages that end only when they are cancelled, and writes "stored" when the error handler has one. */

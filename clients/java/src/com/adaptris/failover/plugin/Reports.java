@@ -6,6 +6,8 @@ import java.util.Deque;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 
@@ -14,7 +16,8 @@ import java.util.function.BooleanSupplier;
  *
  * <p>Reports wait in one queue, from which a thread sends many in one request. The start of a producer, which is called
  * a fence, has to be committed before its thread continues. It bypasses the queue, and takes the queued reports of its
- * own message along. Only one request at a time has reports of a message, so they arrive in order.
+ * own message along. If many threads publish at once, their fences share the next request of the queue instead. Only
+ * one request at a time has reports of a message, so they arrive in order.
  *
  * <p>The end of a message does not wait for its commit, because Interlok acknowledges the message next. A master that
  * has lost its quorum would end the process during that wait, and the source would have the message published again. An
@@ -27,7 +30,7 @@ final class Reports {
   private static final long UNTIMED = -1;
   private static final int LONG_QUEUE = 1000; // reports
   private static final int FULL_QUEUE = 10_000; // reports
-  private static final int MAX_STEPS = 300; // in one request
+  private static final int MAX_STEPS = 600; // in one request
   private static final int MAX_CHARS = 300_000; // of one request, which then has less than 1 MiB
   private static final int MAX_PAYLOAD_CHARS = 16 << 20; // of all queued reports
   private static final String IDLE = "[{\"id\":\"interlok-ha-profiler/idle\",\"kind\":\"workflow\","
@@ -36,8 +39,12 @@ final class Reports {
   /** With these fields the instance refuses a producer whose workflow it lacks, and needs no slave to permit it. */
   private static final String FENCE = ",\"fence\":true,\"alone\":true";
 
+  /** Limits the fences that bypass the queue. HttpURLConnection keeps five connections, and the queue needs one. */
+  private static final Semaphore BYPASSES = new Semaphore(4);
+
   private static final Object LOCK = new Object(); // It guards the fields below and all outboxes.
   private static final Set<Report> QUEUE = new LinkedHashSet<>(); // a report stays until the instance has answered
+  private static final List<SharedFence> WAITING = new ArrayList<>(); // for the next request of the queue
   private static int payloadChars; // in the queue
   private static Long idleAt; // This is the System.nanoTime at which IDLE is due. It is null once IDLE was sent.
 
@@ -82,6 +89,20 @@ final class Reports {
           + (startsRun() ? ",\"once\":false" : "") // Interlok has no way to skip a message that is done.
           + (tookUs == UNTIMED ? "" : ",\"tookUs\":" + tookUs)
           + (payload.isEmpty() ? "" : ",\"payloadEncoding\":\"base64\",\"payload\":\"" + payload + '"');
+    }
+  }
+
+  /** A fence that the thread of the queue sends. */
+  private static final class SharedFence {
+    final Run run;
+    final String json;
+
+    /** It completes with null if the fence needs a request of its own. */
+    final CompletableFuture<Instance.Answer> answer = new CompletableFuture<>();
+
+    SharedFence(Run run, String json) {
+      this.run = run;
+      this.json = json;
     }
   }
 
@@ -150,7 +171,7 @@ final class Reports {
 
     Retries retries = new Retries(p.step + " waits with " + r.id);
     for (boolean restarted = false; !r.isCancelled(); ) {
-      Instance.Answer a = sendOwn(r, fence + '}');
+      Instance.Answer a = sendFence(r, fence + '}');
       if (a.status == 200 && a.body.containsKey("fence")) {
         r.outbox.committed = true;
         return;
@@ -171,6 +192,26 @@ final class Reports {
         retries.pause(a);
       }
     }
+  }
+
+  /** Sends a fence, and returns the answer to it. */
+  private static Instance.Answer sendFence(Run r, String json) {
+    if (BYPASSES.tryAcquire()) {
+      try {
+        return sendOwn(r, json);
+      } finally {
+        BYPASSES.release();
+      }
+    }
+
+    SharedFence fence = new SharedFence(r, json);
+    synchronized (LOCK) {
+      if (!r.outbox.started) addStart(r);
+      WAITING.add(fence);
+      LOCK.notifyAll();
+    }
+    Instance.Answer shared = fence.answer.join();
+    return shared != null ? shared : sendOwn(r, json);
   }
 
   /**
@@ -217,26 +258,26 @@ final class Reports {
   }
 
   /**
-   * Sends the queued reports of one run, followed by a last report unless that is null. It returns the answer to the
-   * last report, or the error that kept it from being sent. It returns null if there was nothing to send. A last report
-   * is preceded by the start of its run, if that was left out or refused.
+   * Sends the queued reports of one run, followed by a fence unless that is null. It returns the answer to the fence,
+   * or the error that kept it from being sent. It returns null if there was nothing to send. A fence is preceded by the
+   * start of its run, if that was left out or refused.
    */
-  private static Instance.Answer sendOwn(Run r, String last) {
+  private static Instance.Answer sendOwn(Run r, String fence) {
     for (; ; ) {
       Request request = new Request();
       synchronized (LOCK) {
         awaitWhile(() -> r.outbox.sender != null);
-        if (last != null && !r.outbox.started) addStart(r);
+        if (fence != null && !r.outbox.started) addStart(r);
         for (Report report : r.outbox.queued) {
           if (!request.add(report)) break;
         }
-        if (request.reports.size() == r.outbox.queued.size()) request.last = last;
+        if (fence != null && request.reports.size() == r.outbox.queued.size()) request.fences.add(fence);
       }
-      if (request.reports.isEmpty() && last == null) return null;
+      if (request.isEmpty()) return null;
 
       Instance.Answer a = request.send();
       boolean skipsRefused = request.refused != null && !request.lacksRoom;
-      boolean hasMore = a.status == 200 && request.last == null && last != null;
+      boolean hasMore = a.status == 200 && request.fences.isEmpty() && fence != null;
       if (!skipsRefused && !hasMore) return a;
     }
   }
@@ -244,12 +285,16 @@ final class Reports {
   private static void sendQueue() {
     for (; ; ) {
       Request request = nextRequest();
-      if (request.reports.isEmpty()) {
+      if (request.isEmpty()) {
         // A successor inherits what was finished just before the last report. This one shows that nothing was.
         Instance.post(IDLE);
-      } else if (request.send().status != 200 && request.refused == null) {
-        Instance.pause(100);
+        continue;
       }
+
+      // An error may concern another message, so each fence is then sent again alone. That renews a granted one.
+      Instance.Answer a = request.send();
+      for (SharedFence fence : request.shared) fence.answer.complete(a.status == 200 ? a : null);
+      if (a.status != 200 && !a.refused()) Instance.pause(100);
     }
   }
 
@@ -259,11 +304,13 @@ final class Reports {
     synchronized (LOCK) {
       for (; ; ) {
         for (Report report : QUEUE) {
-          Thread sender = report.run.outbox.sender;
-          boolean free = sender == null || sender == Thread.currentThread();
-          if (free && !request.add(report)) break;
+          if (isFree(report.run) && !request.add(report)) break;
         }
-        if (!request.reports.isEmpty()) return request;
+        for (SharedFence fence : WAITING) {
+          if (!request.share(fence)) fence.answer.complete(null);
+        }
+        WAITING.clear();
+        if (!request.isEmpty()) return request;
 
         if (idleAt != null && idleAt - System.nanoTime() <= 0) {
           idleAt = null;
@@ -272,6 +319,11 @@ final class Reports {
         await(idleAt == null ? 0 : 100);
       }
     }
+  }
+
+  /** Reports whether no other thread is sending reports of a run. The caller holds the lock. */
+  private static boolean isFree(Run r) {
+    return r.outbox.sender == null || r.outbox.sender == Thread.currentThread();
   }
 
   /** Waits for changes of the queue while a condition is true, and keeps an interrupt. The caller holds the lock. */
@@ -314,18 +366,38 @@ final class Reports {
   /** One request with reports from the queue. */
   private static final class Request {
     final List<Report> reports = new ArrayList<>();
-    String last; // It follows the reports, and may be null.
+    final List<String> fences = new ArrayList<>(); // They follow the reports, so that they share one commit.
+    final List<SharedFence> shared = new ArrayList<>(); // the fences of other threads among those
     Report refused; // The instance has refused this one of the reports, which is not sent again. It may be null.
     boolean lacksRoom; // The refused report is the start of a run for which the cache has no room.
-    private int chars; // an upper bound for the length of the reports
+    private int chars; // an upper bound for the length of the reports and the shared fences
+
+    boolean isEmpty() {
+      return reports.isEmpty() && fences.isEmpty();
+    }
+
+    private boolean isFull() {
+      return reports.size() + fences.size() >= MAX_STEPS || chars > MAX_CHARS;
+    }
 
     /** Adds a report and reserves its run, or returns false if the request is full. The caller holds the lock. */
     boolean add(Report r) {
-      if (reports.size() == MAX_STEPS || chars > MAX_CHARS) return false;
+      if (isFull()) return false;
       chars += 130 + 2 * (r.run.id.length() + r.step.length() + (r.error == null ? 0 : r.error.length()));
       chars += r.payload.length();
       r.run.outbox.sender = Thread.currentThread();
       return reports.add(r);
+    }
+
+    /**
+     * Adds a fence after the whole queue was offered to this request. It returns false if the fence could overtake a
+     * report of its run. The caller holds the lock.
+     */
+    boolean share(SharedFence fence) {
+      if (isFull() || !isFree(fence.run)) return false;
+      chars += fence.json.length();
+      fences.add(fence.json);
+      return shared.add(fence);
     }
 
     /** Sends the request once, and removes from the queue what need not be sent again. */
@@ -334,8 +406,8 @@ final class Reports {
       try {
         StringBuilder body = new StringBuilder("[");
         for (Report r : reports) body.append(r.fields()).append("},");
-        if (last == null) body.setLength(body.length() - 1);
-        else body.append(last);
+        for (String fence : fences) body.append(fence).append(',');
+        body.setLength(body.length() - 1);
         Instance.Answer a = Instance.post(body.append(']').toString());
 
         handled = a.status == 200 ? reports.size() : Math.min(a.taken(), reports.size());
