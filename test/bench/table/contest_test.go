@@ -34,7 +34,7 @@ func newContest(t *testing.T, g group, current, released *source) *contest {
 	}
 
 	c.ours = c.startCluster("interlok-ha", current)
-	if released != nil && g.via != "node" { // UPGRADE(0.14.0): That release has no package for Node.js.
+	if released != nil && !g.isNew {
 		c.released = c.startCluster("the release", released)
 	}
 	return c

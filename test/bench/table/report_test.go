@@ -136,8 +136,8 @@ func (r *report) printSummary() {
 	worstFirst := slices.SortedFunc(slices.Values(r.lines), func(a, b *line) int {
 		return cmp.Compare(a.ours.rateOver(a.base), b.ours.rateOver(b.base))
 	})
-	for i, l := range worstFirst {
-		if i < 12 && l.ours.rateOver(l.base) < 1 {
+	for _, l := range worstFirst {
+		if l.ours.rateOver(l.base) < 1 {
 			printRow(l.name, fmt.Sprintf("rate and CPU against %s are %s", l.baseline, l.ours.ratios(l.base)))
 		}
 	}

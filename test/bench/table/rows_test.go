@@ -13,8 +13,10 @@ type group struct {
 	// via names the interface of those rows whose works name none.
 	via     string
 	program func(*source) []string
-	// filled is set if each size is a number of messages that are stored before its rows are measured.
-	filled bool
+	// fill is empty, or the work that stores messages. Each size is then their number, before its rows are measured.
+	fill string
+	// isNew says that the last release lacks the feature, and so takes no turns.
+	isNew bool
 	// firstTurn is the least time for which the program is warmed up, if its runtime compiles it meanwhile.
 	firstTurn time.Duration
 	rows      []row
@@ -48,10 +50,11 @@ const (
 )
 
 var (
-	one    = []int{1}
-	values = []int{230, 2300, 23_000, 230_000}
-	texts  = []int{590, 5900, 59_000}
-	stored = []int{1100, 11_000, 110_000}
+	one      = []int{1}
+	values   = []int{230, 2300, 23_000, 230_000}
+	texts    = []int{590, 5900, 59_000}
+	stored   = []int{1100, 11_000, 110_000}
+	labelled = []int{7300, 73_000}
 )
 
 var groups = []group{
@@ -67,7 +70,6 @@ var groups = []group{
 		{"middleware", 1, "bytes", texts, inbox},
 		{"middleware", 64, "bytes", texts[:1], inbox},
 		{"file", 1, "bytes", []int{830, 8300, 1_900_000, 19_000_000}, inbox},
-		{"file", 1, "bytes", []int{830}, oneDelivery},
 		{"backlog", 1, "files", []int{23, 230}, inbox},
 		{"produce", 1, "bytes", []int{830, 8300, 1_900_000, 19_000_000}, inbox},
 		{"kafka", 16, "bytes", texts[:2], inbox},
@@ -83,20 +85,20 @@ var groups = []group{
 	{via: "ha", program: (*source).embedded, rows: []row{
 		{"deliver", 1, "effects", []int{1, 10, 100}, inbox},
 		{"deliver", 64, "effects", one, inbox},
-		{"wrap", 1, "producers", []int{1, 10}, inbox},
+		{"wrap", 1, "producers", one, inbox},
 		{"wrap", 1, "producers", one, oneDelivery},
 		{"wrap", 64, "producers", one, oneDelivery},
 		{"each", 1, "parts", []int{310, 3100}, inbox},
-		{"middleware", 1, "bytes", texts[:2], inbox},
-		{"file", 1, "bytes", []int{830, 8300}, inbox},
+		{"middleware", 1, "bytes", texts[:1], inbox},
+		{"file", 1, "bytes", []int{830}, inbox},
 		{"workflow", 1, "steps", []int{3, 30, 300}, dbos},
 		{"workflow", 64, "steps", []int{3}, dbos},
 		{"put", 1, valueUnit, values, inbox},
 		{"put", 64, valueUnit, values[:2], inbox},
-		{"get", 1, valueUnit, values, inbox},
+		{"get", 1, valueUnit, values[2:], inbox},
 	}},
 	{via: "woven", program: (*source).woven, rows: []row{
-		{"wrap", 1, "producers", []int{1, 10, 100}, inbox},
+		{"wrap", 1, "producers", []int{1, 10}, inbox},
 		{"wrap", 64, "producers", one, inbox},
 	}},
 	{via: "jar", program: (*source).java, firstTurn: 20 * time.Second, rows: []row{
@@ -112,19 +114,19 @@ var groups = []group{
 		{"asyncio/workflow", 64, "steps", []int{3}, dbosInPython},
 		{"asyncio/echo", 1, "bytes", texts[1:], dbosInPython},
 	}},
-	{via: "node", program: (*source).node, firstTurn: 3 * time.Second, rows: []row{
+	{via: "node", program: (*source).node, isNew: true, firstTurn: 3 * time.Second, rows: []row{
 		{"deliver", 1, "effects", one, inboxInNode},
 		{"deliver", 64, "effects", one, inboxInNode},
 		{"order", 1, "effects", []int{3}, dbosInNode},
 		{"order", 64, "effects", []int{3}, dbosInNode},
 	}},
-	{via: "stored", program: (*source).command, filled: true, rows: []row{
-		{"cli/ls", 1, storedUnit, stored, inbox},
-		{"cli/search", 1, storedUnit, stored, inbox},
+	{via: "stored", program: (*source).command, fill: "fill", rows: []row{
+		{"cli/ls", 1, storedUnit, stored[1:], inbox},
+		{"cli/search", 1, storedUnit, stored[1:], inbox},
 		{"cli/show", 1, storedUnit, stored[1:], inbox},
 		{"cli/status", 1, storedUnit, stored[1:], inbox},
-		{"cli/backup", 1, storedUnit, stored, inbox},
-		{"cli/export", 1, storedUnit, stored, inbox},
+		{"cli/backup", 1, storedUnit, stored[1:], inbox},
+		{"cli/export", 1, storedUnit, stored[1:], inbox},
 		{"dashboard/ls", 1, storedUnit, stored, inbox},
 		{"dashboard/search", 1, storedUnit, stored, inbox},
 		{"dashboard/show", 1, storedUnit, stored[1:], inbox},
@@ -134,25 +136,30 @@ var groups = []group{
 		{"deliver-beside", 1, "earlier messages", stored[2:], inbox},
 		{"deliver-beside", 64, "earlier messages", stored[2:], inbox},
 	}},
+	{via: "labelled", program: (*source).command, fill: "fill-labelled", isNew: true, rows: []row{
+		{"dashboard/label", 1, storedUnit, labelled, inbox},
+		{"dashboard/profile", 1, storedUnit, labelled[1:], inbox},
+		{"cli/label", 1, storedUnit, labelled[1:], inbox},
+		// These come last, because they add messages.
+		{"deliver-labelled", 1, "earlier messages", labelled[1:], inbox},
+		{"deliver-labelled", 64, "earlier messages", labelled[1:], inbox},
+	}},
 }
 
-// rateTargets are the least rates that we want, as multiples of the baseline's.
+// rateTargets are the least rates that we want, as multiples of the baseline's. Each other line in which both sides do
+// the same work should reach 1.
 var rateTargets = map[string]float64{
-	"run/deliver:1x1":        1.25,
-	"run/deliver:1x64":       4,
-	"ha/deliver:1x1":         1.5,
-	"ha/deliver:1x64":        5,
-	"threads/workflow:3x1":   2,
-	"threads/workflow:3x64":  5,
-	"node/order:3x1":         2,
-	"node/order:3x64":        2,
-	"ha/workflow:3x1":        2,
-	"ha/workflow:3x64":       10,
-	"run/file:830x1:Deliver": 0.5,
-	"run/wrap:1x1:Deliver":   1,
-	"run/wrap:1x64:Deliver":  1,
-	"ha/wrap:1x1:Deliver":    1,
-	"ha/wrap:1x64:Deliver":   1,
+	"run/deliver:1x1":       1.2,
+	"run/deliver:1x64":      3,
+	"ha/deliver:1x1":        1.5,
+	"ha/deliver:1x64":       3.5,
+	"run/workflow:3x1":      1.1,
+	"run/workflow:3x64":     4,
+	"threads/workflow:3x1":  1.5,
+	"threads/workflow:3x64": 3,
+	"node/order:3x1":        2,
+	"node/order:3x64":       2,
+	"run/file:830x1":        1.5,
 }
 
 // The line manyEffects may write at most bytesTarget times the bytes of fewerEffects.

@@ -131,9 +131,9 @@ func (s *side) warmUp(l turn.Load) {
 }
 
 // fill stores messages until the side has had so many. Then each row is warmed up again.
-func (s *side) fill(total int) {
+func (s *side) fill(work string, total int) {
 	if s.stored < total {
-		s.play(turn.Load{Work: "fill", Callers: 1, Size: total})
+		s.play(turn.Load{Work: work, Callers: 1, Size: total})
 		s.stored = total
 		clear(s.warm)
 	}

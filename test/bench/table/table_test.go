@@ -52,6 +52,8 @@ func TestTable(t *testing.T) {
 		released = newSource(t, *release)
 		// UPGRADE(0.14.0): The weave of that release refuses the word again.
 		lab.Do(t, released.dir, "sed", "-i", "s/ workflow again$/ workflow/", "table/internal/woven/main.go")
+		// UPGRADE(0.14.0): That release has no labels.
+		lab.Do(t, released.dir, "sed", "-i", "s/profiler.Label(.*/_, _ = name, value/", "table/internal/ours/labels.go")
 	}
 
 	var report report
@@ -93,7 +95,7 @@ func (g group) selectedLines(t *testing.T) (lines []*line) {
 		}
 	}
 
-	if g.filled {
+	if g.fill != "" {
 		slices.SortStableFunc(lines, func(a, b *line) int { return cmp.Compare(a.size, b.size) })
 	}
 	return lines
@@ -121,8 +123,8 @@ func (c *contest) measure(l *line) {
 	}
 
 	for _, e := range entrants {
-		if c.group.filled {
-			e.fill(l.size)
+		if c.group.fill != "" {
+			e.fill(c.group.fill, l.size)
 		}
 		e.warmUp(e.load)
 	}

@@ -59,6 +59,14 @@ func clientWorks(program, socket string) map[string]turn.Work {
 		"dashboard/show":   turn.Query(func(id string) error { return c.get(id, show+id) }),
 		"dashboard/counts": turn.Query(func(string) error { return c.get("orders", "/v1/messages/workflows?reuse=1") }),
 		"dashboard/status": turn.Query(func(string) error { return c.get("master", "/v1/status") }),
+
+		"dashboard/profile": turn.Query(func(string) error { return c.get("invoices", "/v1/profile") }),
+		"dashboard/label": turn.Query(func(id string) error {
+			return c.get(id, "/v1/messages?label=customer="+turn.CustomerOf(id))
+		}),
+		"cli/label": turn.Query(func(id string) error {
+			return c.cli("", id, "messages", "ls", "--label", "customer="+turn.CustomerOf(id))
+		}),
 	}
 }
 

@@ -37,15 +37,20 @@ var (
 type library struct {
 	ctx           context.Context
 	orders, files *profiler.Step
+	labelled      map[string]*profiler.Step
 	// stored counts the messages of fill.
 	stored int
 }
 
 func libraryWorks(ctx context.Context, p *profiler.Profiler) map[string]turn.Work {
 	l := &library{
-		ctx:    ctx,
-		orders: p.Workflow("orders"),
-		files:  p.Workflow("files"),
+		ctx:      ctx,
+		orders:   p.Workflow("orders"),
+		files:    p.Workflow("files"),
+		labelled: map[string]*profiler.Step{},
+	}
+	for _, name := range turn.OrderWorkflows {
+		l.labelled[name] = p.Workflow(name)
 	}
 
 	return map[string]turn.Work{
@@ -61,7 +66,10 @@ func libraryWorks(ctx context.Context, p *profiler.Profiler) map[string]turn.Wor
 		"kafka":          l.kafka(p.Workflow("records")),
 		"workflow":       turn.Repeated(func(id string, steps int) error { return run(ctx, counts, id, steps) }),
 		"echo":           turn.WithText(func(id, text string) error { return run(ctx, echoes, id, text) }),
-		"fill":           turn.Repeated(l.fill),
+		"fill":           turn.Repeated(func(_ string, total int) error { return l.fill(total, l.store) }),
+
+		"deliver-labelled": turn.Repeated(func(id string, _ int) error { return l.deliverLabelled(id) }),
+		"fill-labelled":    turn.Repeated(func(_ string, total int) error { return l.fill(total, l.storeLabelled) }),
 	}
 }
 
@@ -208,15 +216,15 @@ func run[T comparable](ctx context.Context, w *flow.Workflow[T, T], id string, i
 }
 
 // fill delivers messages until the cluster has had so many. The one with the highest number is the newest.
-func (l *library) fill(_ string, total int) error {
+func (l *library) fill(total int, store func(n int) error) error {
 	first := l.stored + 1
 	if first > total {
 		return nil
 	}
 	l.stored = total
 
-	err := turn.Parallel(total-first, 256, func(n int) error { return l.store(first + n) })
-	return errors.Join(err, l.store(total))
+	err := turn.Parallel(total-first, 256, func(n int) error { return store(first + n) })
+	return errors.Join(err, store(total))
 }
 
 func (l *library) store(n int) error {

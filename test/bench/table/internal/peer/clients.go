@@ -63,6 +63,10 @@ func (in inbox) clientWorks(socket net.Listener) map[string]turn.Work {
 		"dashboard/show":   turn.Query(func(id string) error { return route(id, "show", id) }),
 		"dashboard/counts": turn.Query(func(string) error { return route("orders", "counts", "") }),
 		"dashboard/status": turn.Query(func(string) error { return route("quorum", "status", "") }),
+
+		"dashboard/profile": turn.Query(func(string) error { return route("invoices", "profile", "") }),
+		"dashboard/label":   turn.Query(func(id string) error { return route(id, "label", turn.CustomerOf(id)) }),
+		"cli/label":         turn.Query(func(id string) error { return in.psql(id, byLabel, turn.CustomerOf(id)) }),
 	}
 }
 
@@ -83,7 +87,15 @@ func (in inbox) steps(id string, producers int) error {
 }
 
 // routes has the query of each path.
-var routes = map[string]string{"/ls": list, "/search": search, "/show": show, "/counts": totals, "/status": status}
+var routes = map[string]string{
+	"/ls":      list,
+	"/search":  search,
+	"/show":    show,
+	"/counts":  totals,
+	"/status":  status,
+	"/label":   byLabel,
+	"/profile": profile,
+}
 
 // answer sends the rows of a route's query as JSON. What follows the question mark is the query's argument.
 func (in inbox) answer(w http.ResponseWriter, r *http.Request) {

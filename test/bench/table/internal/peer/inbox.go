@@ -67,10 +67,13 @@ func inboxWorks(url string) (map[string]turn.Work, error) {
 		"put":            store.Puts,
 		"get":            store.Gets,
 		"fill":           turn.Repeated(in.fill),
+
+		"deliver-labelled": turn.Repeated(in.deliverLabelled),
+		"fill-labelled":    turn.Repeated(in.fillLabelled),
 	}
 	maps.Copy(works, in.clientWorks(socket))
 
-	_, err = db.Exec(context.Background(), schema)
+	_, err = db.Exec(context.Background(), schema+";"+labelSchema)
 	return works, err
 }
 
