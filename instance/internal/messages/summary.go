@@ -27,6 +27,7 @@ type summaries struct {
 type summary struct {
 	version uint64 // the version of the block
 	groups  []group
+	labels  labelIndex
 	// hasOrderKeys says that the block has a run with an order key that is not done.
 	hasOrderKeys bool
 }
@@ -84,6 +85,7 @@ func (a *API) summarise(ctx context.Context) (cache.Blocks, []summary) {
 // add counts the message m of the entry e.
 func (s *summary) add(e *cache.Entry, m *codec.Envelope) {
 	s.hasOrderKeys = s.hasOrderKeys || runs.NeedsOrder(m)
+	s.labels.add(e.Key, m)
 
 	t := traitsOf(e, m)
 	i := slices.IndexFunc(s.groups, func(g group) bool { return g.traits == t })
@@ -104,6 +106,8 @@ type estimate struct {
 	count  int   // the greatest number of messages that can match
 	exact  bool  // whether exactly that many match
 	newest int64 // no matching message was changed later than this
+	// mayMatch is false for the keys of messages that need not be read. It is nil if there are none.
+	mayMatch func(key string) bool
 }
 
 // estimate returns how many messages of the summarised block the filter may select, without reading them. The filter
@@ -111,6 +115,12 @@ type estimate struct {
 func (s *summary) estimate(f *filter, now int64) estimate {
 	needsContent := f.Search != "" || f.OrderKey != "" || f.Label != "" || f.selector != nil
 	e := estimate{exact: !needsContent, newest: math.MinInt64}
+	if f.Label != "" {
+		if e.mayMatch = s.labels.find(f.label); e.mayMatch == nil {
+			return e
+		}
+	}
+
 	minAge := f.OlderMs
 	maxAge := cmp.Or(f.NewerMs, math.MaxInt64)
 
