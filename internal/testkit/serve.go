@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,13 +14,12 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 // This file serves engines to the Python package. One process serves all tests of a program, so that only the first
-// test waits for its start. Each test gets a new engine on a socket of its own, which has the API of an instance. What
+// test waits for its start. Each test gets a new engine on a socket of its own, which has the routes /v1/flow. What
 // only a test can do is a command, which is a line of JSON. Each command is answered at once, with such a line.
 
 // command is a request of a test. Each operation except open needs the Socket of an engine.
@@ -152,28 +152,20 @@ func (s *server) open(ctx context.Context, cfg Config) (socket string, _ error) 
 	}
 
 	release := func() error { return errors.Join(engine.Close(), os.RemoveAll(dir)) }
-	e := &servedEngine{Engine: engine}
 	socket = filepath.Join(dir, "socket")
-	api, err := adminserver.New(adminserver.Config{Node: noNode{}, Flows: e, SocketPath: socket})
+	listener, err := new(net.ListenConfig).Listen(ctx, "unix", socket)
 	if err != nil {
-		return "", errors.Join(err, release())
+		return "", errors.Join(fmt.Errorf("serve an engine: %w", err), release())
 	}
 
+	e := &servedEngine{Engine: engine}
 	ctx, e.stop = context.WithCancel(ctx)
-	ended := make(chan error, 1)
+	s.engines[socket] = e
 	s.running.Go(func() {
-		err := api.Run(ctx)
-		ended <- errors.Join(err, release())
+		serveRoutes(ctx, listener, e)
+		_ = release() // The test has ended, so nobody would read the error.
 	})
-
-	select {
-	case <-api.Ready():
-		s.engines[socket] = e
-		return socket, nil
-	case err := <-ended:
-		e.stop()
-		return "", fmt.Errorf("serve an engine: %w", err)
-	}
+	return socket, nil
 }
 
 // maxTempDir is the length of the longest temporary folder that leaves room for the path of a socket.
@@ -213,8 +205,3 @@ func (e *servedEngine) skip(ms int64) answer {
 	}
 	return a
 }
-
-// noNode is the node of an engine without a cluster. It has an empty status, and supports no operation.
-type noNode struct{ adminserver.Node }
-
-func (noNode) Status() admin.Status { return admin.Status{} }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 	"github.com/interlok-ha/interlok-ha/internal/promtext"
 )
 
@@ -25,7 +26,7 @@ type api struct {
 	mux *http.ServeMux
 	own func(*promtext.Metrics) // adds the metrics of the server itself; may be nil
 
-	streams, workers, waits, lists, slow *semaphore
+	streams, workers, waits, lists, slow *apihttp.Semaphore
 }
 
 // route is a pattern of http.ServeMux with its handler. A GET route also answers HEAD requests.
@@ -34,21 +35,21 @@ type route struct {
 	handler      handler
 }
 
-// handler answers one request. It returns either bytes, or a value to be sent as JSON, or nil if it has
-// already written the answer.
-type handler func(http.ResponseWriter, *http.Request) (answer any, err error)
+type handler = apihttp.Handler
 
 // newAPI returns an api with the handlers of all routes.
 func newAPI(cfg Config, own func(*promtext.Metrics)) *api {
 	a := &api{
 		Config: cfg, mux: http.NewServeMux(), own: own,
-		streams: newSemaphore(maxStreams, admin.KindFull), workers: newSemaphore(maxWorkers, admin.KindFull),
-		waits: newSemaphore(maxWaits, admin.KindBusy), lists: newSemaphore(maxLists, admin.KindBusy),
-		slow: newSemaphore(maxSlow, admin.KindBusy),
+		streams: apihttp.NewSemaphore(maxStreams, admin.KindFull),
+		workers: apihttp.NewSemaphore(maxWorkers, admin.KindFull),
+		waits:   apihttp.NewSemaphore(maxWaits, admin.KindBusy),
+		lists:   apihttp.NewSemaphore(maxLists, admin.KindBusy),
+		slow:    apihttp.NewSemaphore(maxSlow, admin.KindBusy),
 	}
 	methods := map[string][]string{}
 	for _, r := range a.routes() {
-		a.mux.HandleFunc(r.method+" "+r.path, a.answer(r.handler))
+		a.mux.HandleFunc(r.method+" "+r.path, apihttp.Answer(a.Log, r.handler))
 		methods[r.path] = append(methods[r.path], r.method)
 		if r.method == http.MethodGet {
 			methods[r.path] = append(methods[r.path], http.MethodHead)
@@ -57,7 +58,7 @@ func newAPI(cfg Config, own func(*promtext.Metrics)) *api {
 	delete(methods, digestPath) // another method than GET writes or removes the entry with the key "digest"
 	for path, names := range methods {
 		allow := strings.Join(slices.Sorted(slices.Values(names)), ", ")
-		a.mux.HandleFunc(path, a.answer(func(w http.ResponseWriter, r *http.Request) (any, error) {
+		a.mux.HandleFunc(path, apihttp.Answer(a.Log, func(w http.ResponseWriter, r *http.Request) (any, error) {
 			w.Header().Set("Allow", allow)
 			return nil, &admin.Error{
 				Kind:   admin.KindMethod,
@@ -66,7 +67,7 @@ func newAPI(cfg Config, own func(*promtext.Metrics)) *api {
 			}
 		}))
 	}
-	a.mux.HandleFunc("/", a.answer(func(_ http.ResponseWriter, r *http.Request) (any, error) {
+	a.mux.HandleFunc("/", apihttp.Answer(a.Log, func(_ http.ResponseWriter, r *http.Request) (any, error) {
 		detail := "no such path: " + r.URL.Path
 		return nil, &admin.Error{
 			Kind:   admin.KindUnknown,
@@ -78,42 +79,11 @@ func newAPI(cfg Config, own func(*promtext.Metrics)) *api {
 	return a
 }
 
-// answer returns an HTTP handler that sends what h returns. An error is sent as a [admin.Problem].
-func (a *api) answer(h handler) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		defer func() {
-			if v := recover(); v != nil {
-				a.Log.Error().Interface("panic", v).Str("path", r.URL.Path).Msg("admin request failed")
-				writeProblem(w, &admin.Error{
-					Kind:   admin.KindInternal,
-					Detail: "an internal error of interlok-ha; its log has the details",
-				})
-			}
-		}()
-		answer, err := h(w, r)
-		if r.Context().Err() != nil && errors.Is(err, context.Canceled) { // the instance is stopping, or the client has hung up and will not read the answer
-			err = &admin.Error{
-				Kind:   admin.KindUnavailable,
-				Detail: "the instance is stopping; the request may have been carried out nevertheless",
-				Err:    err,
-			}
-		}
-		if b, raw := answer.([]byte); err == nil && raw {
-			writeBytes(w, http.StatusOK, "application/octet-stream", b)
-		} else if err == nil && answer != nil {
-			err = writeJSON(w, http.StatusOK, "application/json", answer)
-		}
-		if err != nil {
-			writeProblem(w, err)
-		}
-	}
-}
-
 // ServeHTTP routes a request. It first escapes the slashes and dots in a cache key, because http.ServeMux
 // would otherwise clean "//" and ".." out of the path.
 func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if err := admitProgram(w, r); err != nil {
-		writeProblem(w, err)
+	if err := apihttp.AdmitProgram(w, r); err != nil {
+		apihttp.WriteProblem(w, err)
 		return
 	}
 
@@ -133,20 +103,20 @@ const digestPath = "/v1/cache/{cache}/digest"
 func (a *api) routes() []route {
 	all := []route{
 		{"GET", "/v1/status", a.status},
-		{"GET", "/v1/events", a.streams.limit(a.events)},
-		{"GET", "/v1/history", a.slow.limit(a.history)},
-		{"GET", "/v1/profile", a.slow.limit(a.profile)},
+		{"GET", "/v1/events", a.streams.Limit(a.events)},
+		{"GET", "/v1/history", a.slow.Limit(a.history)},
+		{"GET", "/v1/profile", a.slow.Limit(a.profile)},
 		{"GET", "/v1/cache", a.withCache(a.cacheStats)},
-		{"POST", "/v1/cache", a.withCache(a.slow.limit(a.importLines))},
+		{"POST", "/v1/cache", a.withCache(a.slow.Limit(a.importLines))},
 		{"GET", "/v1/cache/{cache}", a.withCache(a.cache)},
 		{"GET", digestPath, a.digest},
 		{"GET", "/v1/cache/{cache}/{key...}", a.entryHandler(a.cacheGet)},
-		{"PUT", "/v1/cache/{cache}/{key...}", a.waits.limit(a.entryHandler(a.cacheWrite))},
-		{"DELETE", "/v1/cache/{cache}/{key...}", a.waits.limit(a.entryHandler(a.cacheWrite))},
-		{"GET", "/v1/export", a.streams.limit(a.exportAll)},
-		{"GET", "/v1/backup", a.slow.limit(a.backup)},
+		{"PUT", "/v1/cache/{cache}/{key...}", a.waits.Limit(a.entryHandler(a.cacheWrite))},
+		{"DELETE", "/v1/cache/{cache}/{key...}", a.waits.Limit(a.entryHandler(a.cacheWrite))},
+		{"GET", "/v1/export", a.streams.Limit(a.exportAll)},
+		{"GET", "/v1/backup", a.slow.Limit(a.backup)},
 		{"GET", "/v1/in-flight", a.withCache(a.inFlight)},
-		{"POST", "/v1/steps", a.withStream(a.waits.limit(a.report))},
+		{"POST", "/v1/steps", a.withStream(a.waits.Limit(a.report))},
 		{"POST", "/v1/switchover", a.switchover},
 		{"POST", admin.CancelHandoverPath, operationHandler(a, a.cancelSwitchover)},
 		{"POST", "/v1/drain", a.drain},
@@ -160,8 +130,8 @@ func (a *api) routes() []route {
 		{"POST", "/v1/members/rm", operationHandler(a, a.removeMember)},
 		{"POST", "/v1/fence/confirm", operationHandler(a, a.confirmFence)},
 		{"POST", "/v1/acknowledge", operationHandler(a, a.acknowledge)},
-		{"POST", admin.AcknowledgeMessagesPath, a.waits.limit(operationHandler(a, a.acknowledgeMessages))},
-		{"GET", "/v1/wait", a.workers.limit(a.wait)},
+		{"POST", admin.AcknowledgeMessagesPath, a.waits.Limit(operationHandler(a, a.acknowledgeMessages))},
+		{"GET", "/v1/wait", a.workers.Limit(a.wait)},
 		{"POST", declarePath, a.declare},
 		{"GET", "/v1/openapi.json", a.openAPI},
 		{"GET", "/metrics", a.sendMetrics},
@@ -199,11 +169,6 @@ func operationHandler[T any](a *api, carryOut func(ctx context.Context, body T) 
 
 // respond returns the instance's current status as the answer to an operation, and passes err through.
 func (a *api) respond(err error) (any, error) { return statusWithoutNils(a.Node.Status()), err }
-
-// cappedMillis converts n milliseconds to a Duration of at most one day.
-func cappedMillis(n int64) time.Duration {
-	return time.Duration(min(n, 24*60*60*1000)) * time.Millisecond
-}
 
 func (a *api) maintenance(ctx context.Context, body struct {
 	On  *bool  `json:"on"` // nil is an error, so that a forgotten body does not end the maintenance
@@ -255,46 +220,19 @@ func (a *api) forget(ctx context.Context, body admin.ForgetBody) (any, error) {
 
 // readBody decodes the JSON body of a request. If there is no body, all fields stay zero.
 func readBody(w http.ResponseWriter, r *http.Request, into any) error {
-	b, err := readAll(w, r, maxBody)
+	b, err := apihttp.ReadAll(w, r, maxBody)
 	if err != nil || len(bytes.TrimSpace(b)) == 0 {
 		return err
 	}
 	dec := json.NewDecoder(bytes.NewReader(b))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(into); err != nil {
-		return badBody(err)
+		return apihttp.BadBody(err)
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
 		return admin.Usage("the body continues after the end of the JSON object", "send one JSON object")
 	}
 	return nil
-}
-
-func writeProblem(w http.ResponseWriter, err error) {
-	p := problemOf(err)
-	if p.Kind == admin.KindBusy || p.Kind == admin.KindFull {
-		w.Header().Set("Retry-After", "1")
-	}
-	_ = writeJSON(w, p.Status, "application/problem+json", p) // a Problem contains only text and numbers, so encoding it cannot fail
-}
-
-func writeJSON(w http.ResponseWriter, code int, kind string, v any) error {
-	b, err := json.Marshal(v)
-	if err == nil {
-		writeBytes(w, code, kind, append(b, '\n'))
-	}
-	return err
-}
-
-func writeBytes(w http.ResponseWriter, code int, kind string, b []byte) {
-	h := w.Header()
-	h.Set("Content-Type", kind)
-	h.Set("Content-Length", strconv.Itoa(len(b)))
-	h.Set("Cache-Control", "no-store")
-	h.Set("X-Content-Type-Options", "nosniff")
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
-	w.WriteHeader(code)
-	_, _ = w.Write(b) // fails only if the caller has hung up
 }
 
 // statusWithoutNils replaces nil slices and maps with empty ones, so that JSON shows [] and {} instead of null.

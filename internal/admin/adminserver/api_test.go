@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 )
 
 // ask gives one request to the handlers.
@@ -214,9 +215,9 @@ func (w *deadlineWriter) Write(b []byte) (int, error) {
 // An answer that nobody takes is given up.
 func TestAnswerHasDeadline(t *testing.T) {
 	w, began := &deadlineWriter{}, time.Now()
-	writeBytes(w, http.StatusOK, "text/plain", []byte("x"))
-	if d := w.written; d.Before(began.Add(writeTimeout)) || d.After(time.Now().Add(writeTimeout)) {
-		t.Errorf("it is written until %v, want %v from now", d, writeTimeout)
+	apihttp.WriteBytes(w, http.StatusOK, "text/plain", []byte("x"))
+	if d := w.written; d.Before(began.Add(apihttp.WriteTimeout)) || d.After(time.Now().Add(apihttp.WriteTimeout)) {
+		t.Errorf("it is written until %v, want %v from now", d, apihttp.WriteTimeout)
 	}
 }
 

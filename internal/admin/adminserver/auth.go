@@ -16,6 +16,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 )
 
 // authMiddleware decides which requests over TCP are allowed. It checks in this order: the host name
@@ -115,7 +116,7 @@ func (m *authMiddleware) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if admin.KindOf(err) == admin.KindUnauthorized {
 			h.Set("WWW-Authenticate", `Bearer realm="interlok-ha"`)
 		}
-		writeProblem(out, err)
+		apihttp.WriteProblem(out, err)
 		return
 	}
 

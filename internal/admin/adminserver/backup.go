@@ -1,7 +1,6 @@
 package adminserver
 
 import (
-	"bufio"
 	"context"
 	"io"
 	"net/http"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 )
 
@@ -72,18 +72,17 @@ const exportBuffer = 64 << 10
 // streamEntries sends the entries that export visits. If it stops early, it aborts the chunked response, so that the
 // client cannot mistake a partial export for a complete one.
 func streamEntries(w http.ResponseWriter, r *http.Request, export func(func(string, *cache.Entry) bool) error) error {
-	out := newJSONStream(w, r)
-	buffer := bufio.NewWriterSize(out.body, exportBuffer)
-	out.body = buffer
+	out := apihttp.NewJSONStream(w, r)
+	buffer := out.Buffer(exportBuffer)
 
 	gone := false
 	err := export(func(name string, e *cache.Entry) bool {
-		gone = r.Context().Err() != nil || !out.write("entry", cacheentry.NewCacheLine(name, e))
+		gone = r.Context().Err() != nil || !out.Write("entry", cacheentry.NewCacheLine(name, e))
 		return !gone
 	})
 
 	if gone || buffer.Flush() != nil {
-		_ = out.rc.SetWriteDeadline(time.Now()) // makes net/http omit the last chunk
+		out.Abort()
 	}
 	return err
 }

@@ -4,19 +4,15 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
-	"io"
 	"math"
 	"net/http"
-	"net/url"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
@@ -33,9 +29,6 @@ const (
 
 	defaultPage  = 100
 	maxPageBytes = 1 << 20 // maximum size of all names on one page, in bytes
-
-	// putTimeout is the default timeout of a write, which waits for free space in the cache and for the slaves.
-	putTimeout = 5 * time.Second
 )
 
 // withCache returns h if the instance has a cache, and otherwise a handler that always fails.
@@ -61,7 +54,7 @@ func (a *api) entryHandler(h func(w http.ResponseWriter, r *http.Request, name, 
 func (a *api) cacheStats(_ http.ResponseWriter, r *http.Request) (any, error) {
 	var params flag.FlagSet
 	terms := params.Bool("terms", false, "")
-	err := readQuery(r, &params)
+	err := apihttp.ReadQuery(r, &params)
 
 	stats := statsWithoutNils(a.Caches.Stats())
 	if log, ok := a.Caches.(CacheLog); ok && *terms {
@@ -85,7 +78,7 @@ func (a *api) cache(w http.ResponseWriter, r *http.Request) (any, error) {
 	watch := l.params.Bool("watch", false, "")
 	export := l.params.Bool("export", false, "")
 	from := l.params.String("from", "", "")
-	if err := readQuery(r, &l.params); err != nil {
+	if err := apihttp.ReadQuery(r, &l.params); err != nil {
 		return nil, err
 	}
 
@@ -107,16 +100,16 @@ func (a *api) cache(w http.ResponseWriter, r *http.Request) (any, error) {
 		return nil, admin.Usage("watch and export cannot be combined with other parameters",
 			"watch accepts only from and prefix, and an export has all of the cache")
 	case *export:
-		return a.streams.limit(a.export)(w, r)
+		return a.streams.Limit(a.export)(w, r)
 	}
-	return a.streams.limit(a.watch)(w, r)
+	return a.streams.Limit(a.watch)(w, r)
 }
 
 func (a *api) inFlight(w http.ResponseWriter, r *http.Request) (any, error) {
 	l := newPageRequest()
 	l.State = mirror.InFlight.String()
 	name := l.params.String("cache", "", "")
-	if err := readQuery(r, &l.params); err != nil {
+	if err := apihttp.ReadQuery(r, &l.params); err != nil {
 		return nil, err
 	}
 	return a.page(*name, l)(w, r)
@@ -136,15 +129,15 @@ func newPageRequest() *pageRequest {
 	l.params.StringVar(&l.Order, "order", "", "")
 	l.params.StringVar(&l.Prefix, "prefix", "", "")
 	l.params.StringVar(&l.Workflow, "workflow", "", "")
-	intParam(&l.params, &l.Limit, "limit", admin.MaxPage)
-	intParam(&l.params, &l.OlderMs, "olderMs", math.MaxInt64)
-	intParam(&l.params, &l.LastMs, "lastMs", math.MaxInt64)
+	apihttp.IntParam(&l.params, &l.Limit, "limit", admin.MaxPage)
+	apihttp.IntParam(&l.params, &l.OlderMs, "olderMs", math.MaxInt64)
+	apihttp.IntParam(&l.params, &l.LastMs, "lastMs", math.MaxInt64)
 	return l
 }
 
 // page returns a handler that sends one page of entries from the named cache.
 func (a *api) page(name string, l *pageRequest) handler {
-	return a.lists.limit(func(http.ResponseWriter, *http.Request) (_ any, err error) {
+	return a.lists.Limit(func(http.ResponseWriter, *http.Request) (_ any, err error) {
 		if l.After, err = admin.DecodeKey(l.After, l.encoding); err != nil {
 			return nil, err
 		}
@@ -222,7 +215,7 @@ func pageEnd(entries []admin.CacheEntry, limit int) int {
 func (a *api) cacheGet(w http.ResponseWriter, r *http.Request, name, key string) (any, error) {
 	var params flag.FlagSet
 	orphan := params.Bool("orphan", false, "")
-	if err := readQuery(r, &params); err != nil {
+	if err := apihttp.ReadQuery(r, &params); err != nil {
 		return nil, err
 	}
 
@@ -237,7 +230,7 @@ func (a *api) cacheGet(w http.ResponseWriter, r *http.Request, name, key string)
 	}
 
 	if *orphan { // this can take long, because the master first adopts all entries that deposed masters have sent
-		get = a.lists.limit(get)
+		get = a.lists.Limit(get)
 	}
 	return get(w, r)
 }
@@ -253,7 +246,7 @@ func (a *api) digest(w http.ResponseWriter, r *http.Request) (any, error) {
 			return item, err
 		}
 	}
-	return a.slow.limit(a.compare)(w, r)
+	return a.slow.Limit(a.compare)(w, r)
 }
 
 // compare serves the comparison of a cache's copies on all instances.
@@ -281,7 +274,7 @@ func (a *api) cacheWrite(w http.ResponseWriter, r *http.Request, name, key strin
 	var params flag.FlagSet
 	option := map[string]string{http.MethodPut: "inFlight", http.MethodDelete: "orphan"}[r.Method]
 	chosen := params.Bool(option, false, "")
-	timeout, value, err := readWriteRequest(w, r, &params, maxValueBody)
+	timeout, value, err := apihttp.ReadWriteRequest(w, r, &params, maxValueBody)
 	if err != nil {
 		return nil, err
 	}
@@ -328,9 +321,9 @@ func (a *api) watch(w http.ResponseWriter, r *http.Request) (any, error) {
 		return nil, err
 	}
 
-	out := newJSONStream(w, r)
+	out := apihttp.NewJSONStream(w, r)
 	// Send the response header now, because the first change may not come for a long time.
-	if !out.flush() {
+	if !out.Flush() {
 		return nil, nil
 	}
 
@@ -342,11 +335,11 @@ func (a *api) watch(w http.ResponseWriter, r *http.Request) (any, error) {
 			}
 
 			c.Time = admin.Time{Time: time.Now()}
-			if !out.write(c.Op, c) {
+			if !out.Write(c.Op, c) {
 				return false
 			}
 		}
-		return out.flush()
+		return out.Flush()
 	}
 
 	err = watch(r.Context(), c.Name, send)
@@ -358,72 +351,6 @@ func (a *api) watch(w http.ResponseWriter, r *http.Request) (any, error) {
 		send([]admin.CacheChange{cut})
 	}
 	return nil, nil
-}
-
-// readQuery parses the parameters of the URL into params. An unknown parameter is an error, because a
-// misspelt filter would otherwise return all entries.
-func readQuery(r *http.Request, params *flag.FlagSet) error {
-	values, err := url.ParseQuery(r.URL.RawQuery)
-	if err != nil {
-		return admin.Usage(fmt.Sprintf("cannot parse the query string: %v", err), "")
-	}
-
-	for name, given := range values {
-		if params.Lookup(name) == nil || len(given) > 1 {
-			return unsupported(fmt.Sprintf("the parameter %q is not known here, or is given twice", name),
-				"/v1/openapi.json has all parameters")
-		}
-		if err := params.Set(name, given[0]); err != nil {
-			return admin.Usage(fmt.Sprintf("the parameter %s=%q is not valid: %v", name, given[0], err), "")
-		}
-	}
-	return nil
-}
-
-// intParam adds an integer query parameter to params. Valid values are in the range [1, most].
-func intParam[T int | int64](params *flag.FlagSet, n *T, name string, most T) {
-	params.Func(name, "", func(text string) error {
-		v, err := strconv.ParseInt(text, 10, 64)
-		if err != nil || v < 1 || v > int64(most) {
-			return fmt.Errorf("expected a number from 1 to %d", most)
-		}
-		*n = T(v)
-		return nil
-	})
-}
-
-// readWriteRequest parses the query and reads the body of a request that writes to the cache. The returned
-// timeout limits the wait for free cache space and for replication.
-func readWriteRequest(
-	w http.ResponseWriter, r *http.Request, params *flag.FlagSet, most int64,
-) (timeout time.Duration, body []byte, err error) {
-	ms := putTimeout.Milliseconds()
-	intParam(params, &ms, "timeoutMs", math.MaxInt64)
-	if err = readQuery(r, params); err == nil {
-		body, err = readAll(w, r, most)
-	}
-	return cappedMillis(ms), body, err
-}
-
-// readAll reads the request body, and fails if the body exceeds the given number of bytes.
-// After an error, it also returns the part that it has read.
-func readAll(w http.ResponseWriter, r *http.Request, most int64) ([]byte, error) {
-	b, err := io.ReadAll(http.MaxBytesReader(w, r.Body, most))
-	if err != nil {
-		w.Header().Set("Connection", "close") // ends the connection, because the rest of the body has not been read
-
-		if errors.Is(err, os.ErrDeadlineExceeded) {
-			return b, &admin.Error{Kind: admin.KindSlow, Detail: "the body did not arrive in time"}
-		}
-		if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-			return b, &admin.Error{
-				Kind:   admin.KindTooLarge,
-				Detail: fmt.Sprintf("the body has more than %d bytes", most),
-			}
-		}
-		return b, admin.Usage(fmt.Sprintf("read the body: %v", err), "")
-	}
-	return b, nil
 }
 
 // statsWithoutNils replaces nil slices and maps with empty ones, so that JSON shows [] and {} instead of null.

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 )
 
 // CommandPort serves the API on a loopback TCP port to the command that the instance runs. It is for programs
@@ -82,13 +83,13 @@ func (p *CommandPort) restrict(next http.Handler) http.Handler {
 			if r.Header.Get("Authorization") != "" {
 				detail = "the API token is wrong: the instance has passed another one to its current command"
 			}
-			writeProblem(w, &admin.Error{
+			apihttp.WriteProblem(w, &admin.Error{
 				Kind:   admin.KindUnauthorized,
 				Detail: detail,
 				Mend:   "send the header Authorization: Bearer $INTERLOK_HA_API_TOKEN",
 			})
 		case !isReadOnly(r.Method) && !changesOnlyData(r.URL.Path) && r.URL.Path != declarePath:
-			writeProblem(w, &admin.Error{
+			apihttp.WriteProblem(w, &admin.Error{
 				Kind:   admin.KindForbidden,
 				Detail: "this API token allows only reading, writing entries and reporting steps",
 				Mend:   "use the Unix socket",

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"path"
 	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 )
 
 //go:embed dashboard
@@ -52,6 +54,6 @@ func (a *api) dashboard(w http.ResponseWriter, r *http.Request) (any, error) {
 	h.Set("Content-Security-Policy", dashboardPolicy)
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("X-Frame-Options", "DENY") // for browsers that do not know frame-ancestors
-	writeBytes(w, http.StatusOK, dashboardTypes[r.URL.Path], b)
+	apihttp.WriteBytes(w, http.StatusOK, dashboardTypes[r.URL.Path], b)
 	return nil, nil
 }

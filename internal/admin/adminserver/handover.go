@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 )
 
 // deadlineDrainer is a [Node] whose drain can wait for the service until a deadline.
@@ -33,7 +34,7 @@ func serviceDeadline(r *http.Request) (time.Time, error) {
 	case waitMs == 0:
 		return time.Time{}, nil
 	}
-	return time.Now().Add(cappedMillis(waitMs)), nil
+	return time.Now().Add(apihttp.CappedMillis(waitMs)), nil
 }
 
 func (a *api) switchover(w http.ResponseWriter, r *http.Request) (any, error) {
@@ -71,7 +72,7 @@ func (a *api) handOver(ctx context.Context, body admin.SwitchoverBody) (any, err
 	}
 	if body.TimeoutMs > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, cappedMillis(body.TimeoutMs))
+		ctx, cancel = context.WithTimeout(ctx, apihttp.CappedMillis(body.TimeoutMs))
 		defer cancel()
 	}
 	master, err := a.Node.Switchover(ctx, *to)

@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 )
 
 // parseCacheLine decodes a line of an export, and returns the raw key and value.
@@ -49,7 +50,7 @@ type batchPutter interface {
 func (a *api) importLines(w http.ResponseWriter, r *http.Request) (any, error) {
 	var params flag.FlagSet
 	name := params.String("cache", "", "")
-	timeout, b, err := readWriteRequest(w, r, &params, maxImportBody)
+	timeout, b, err := apihttp.ReadWriteRequest(w, r, &params, maxImportBody)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +69,7 @@ func (a *api) importLines(w http.ResponseWriter, r *http.Request) (any, error) {
 
 	n, uncommitted := awaitCommits(r.Context(), waits, timeout)
 	if err = cmp.Or(uncommitted, err); err != nil {
-		return nil, partialError{err, n}
+		return nil, apihttp.Partial(err, n)
 	}
 	return admin.Imported{Written: n}, nil
 }

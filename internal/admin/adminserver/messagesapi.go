@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
@@ -22,12 +23,12 @@ const messageChangeTimeout = 10 * time.Second
 
 func (a *api) messageRoutes() []route {
 	all := []route{
-		{"GET", admin.MessagesPath, a.lists.limit(a.listMessages)},
-		{"GET", admin.MessagesAll, a.slow.limit(a.streamMessages)},
-		{"GET", admin.MessagesWorkflows, a.lists.limit(a.listWorkflows)},
-		{"GET", admin.MessagesShow, a.lists.limit(a.showMessage)},
-		{"POST", admin.MessagesRetry, a.waits.limit(a.changeMessage(Messages.Retry))},
-		{"POST", admin.MessagesCancel, a.waits.limit(a.changeMessage(Messages.Cancel))},
+		{"GET", admin.MessagesPath, a.lists.Limit(a.listMessages)},
+		{"GET", admin.MessagesAll, a.slow.Limit(a.streamMessages)},
+		{"GET", admin.MessagesWorkflows, a.lists.Limit(a.listWorkflows)},
+		{"GET", admin.MessagesShow, a.lists.Limit(a.showMessage)},
+		{"POST", admin.MessagesRetry, a.waits.Limit(a.changeMessage(Messages.Retry))},
+		{"POST", admin.MessagesCancel, a.waits.Limit(a.changeMessage(Messages.Cancel))},
 	}
 	for i := range all {
 		if a.Messages == nil {
@@ -64,19 +65,19 @@ func messageFilters(q *admin.MessageQuery) *flag.FlagSet {
 	params.StringVar(&q.Workflow, "workflow", "", "")
 	params.StringVar(&q.Search, "search", "", "")
 	params.BoolVar(&q.Deep, "deep", false, "")
-	intParam(params, &q.OlderMs, "olderMs", math.MaxInt64)
-	intParam(params, &q.NewerMs, "newerMs", math.MaxInt64)
+	apihttp.IntParam(params, &q.OlderMs, "olderMs", math.MaxInt64)
+	apihttp.IntParam(params, &q.NewerMs, "newerMs", math.MaxInt64)
 	return params
 }
 
 func (a *api) listMessages(_ http.ResponseWriter, r *http.Request) (any, error) {
 	q := admin.MessageQuery{Limit: defaultPage}
 	params := messageFilters(&q)
-	intParam(params, &q.Limit, "limit", admin.MaxMessages)
+	apihttp.IntParam(params, &q.Limit, "limit", admin.MaxMessages)
 	params.Var(&q.After, "after", "")
 	params.BoolVar(&q.InLabels, "inLabels", false, "")
 	params.BoolVar(&q.ExactFirst, "exactFirst", false, "")
-	if err := readQuery(r, params); err != nil {
+	if err := apihttp.ReadQuery(r, params); err != nil {
 		return nil, err
 	}
 	return a.Messages.List(r.Context(), q), r.Context().Err()
@@ -105,21 +106,20 @@ func (a *api) walkMessages(ctx context.Context, q admin.MessageQuery, visit func
 func (a *api) streamMessages(w http.ResponseWriter, r *http.Request) (any, error) {
 	var q admin.MessageQuery
 	params := messageFilters(&q)
-	intParam(params, &q.Limit, "newest", math.MaxInt)
-	if err := readQuery(r, params); err != nil {
+	apihttp.IntParam(params, &q.Limit, "newest", math.MaxInt)
+	if err := apihttp.ReadQuery(r, params); err != nil {
 		return nil, err
 	}
 
-	out := newJSONStream(w, r)
+	out := apihttp.NewJSONStream(w, r)
 	sent := true
 	a.walkMessages(r.Context(), q, func(m admin.Message) bool {
-		sent = out.write("message", m)
+		sent = out.Write("message", m)
 		return sent
 	})
 
-	// A deadline in the past makes net/http omit the last chunk, which aborts the response.
 	if !sent || r.Context().Err() != nil {
-		_ = out.rc.SetWriteDeadline(time.Now())
+		out.Abort()
 	}
 	return nil, nil
 }
@@ -157,7 +157,7 @@ func (a *api) showMessage(_ http.ResponseWriter, r *http.Request) (any, error) {
 	params.StringVar(&b.Workflow, "workflow", "", "")
 	brief := params.Bool("brief", false, "")
 
-	if err := readQuery(r, &params); err != nil {
+	if err := apihttp.ReadQuery(r, &params); err != nil {
 		return nil, err
 	}
 
@@ -184,7 +184,7 @@ func (a *api) changeMessage(change func(Messages, context.Context, admin.Message
 
 		timeout := messageChangeTimeout
 		if b.TimeoutMs > 0 {
-			timeout = cappedMillis(b.TimeoutMs)
+			timeout = apihttp.CappedMillis(b.TimeoutMs)
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), timeout)
 		defer cancel()

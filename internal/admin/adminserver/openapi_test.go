@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/promtext"
@@ -109,7 +110,7 @@ var parameters = map[string]object{
 	},
 	"timeoutMs": {
 		"description": "how many milliseconds the request may take",
-		"schema":      object{"type": "integer", "minimum": 1, "default": int(putTimeout / time.Millisecond)},
+		"schema":      object{"type": "integer", "minimum": 1, "default": apihttp.DefaultTimeout.Milliseconds()},
 	},
 	"cache": {"description": "name of a cache; FAILOVER_CACHE if left out", "schema": object{"type": "string"}},
 

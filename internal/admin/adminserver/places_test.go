@@ -15,7 +15,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
@@ -103,10 +106,10 @@ func TestStreamsLeaveRoom(t *testing.T) {
 func TestPatience(t *testing.T) {
 	for full, status := range map[admin.Kind]int{admin.KindFull: 503, admin.KindBusy: 429} {
 		synctest.Test(t, func(t *testing.T) {
-			p, let := newSemaphore(1, full), make(chan struct{})
+			p, let := apihttp.NewSemaphore(1, full), make(chan struct{})
 			ask := func() *httptest.ResponseRecorder {
 				w := httptest.NewRecorder()
-				(&api{}).answer(p.limit(func(http.ResponseWriter, *http.Request) (any, error) {
+				apihttp.Answer(zerolog.Nop(), p.Limit(func(http.ResponseWriter, *http.Request) (any, error) {
 					<-let
 					return nil, nil
 				}))(w, httptest.NewRequest("GET", "/", nil))
@@ -202,7 +205,7 @@ func TestListsBesideSlowReader(t *testing.T) {
 	api := newAPI(Config{Node: newFakeNode(), Caches: orphanCaches{newFakeCaches()}}, nil)
 	for _, accept := range []string{"application/json", "application/octet-stream"} {
 		busy := -1
-		w := slowReader{httptest.NewRecorder(), func() { busy = len(api.lists.taken) }}
+		w := slowReader{httptest.NewRecorder(), func() { busy = api.lists.Taken() }}
 		r := httptest.NewRequest("GET", "/v1/cache/FAILOVER_CACHE/k?orphan=1", nil)
 		r.Header.Set("Accept", accept)
 		api.ServeHTTP(w, r)
@@ -251,7 +254,7 @@ func TestWorkersWait(t *testing.T) {
 			go ask("/v1/wait")
 		}
 		time.Sleep(time.Minute)
-		if n := len(api.workers.taken); n != 200 {
+		if n := api.workers.Taken(); n != 200 {
 			t.Errorf("%d of 200 workers still wait", n)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 	"github.com/interlok-ha/interlok-ha/internal/promtext"
 )
@@ -21,7 +22,7 @@ func (a *api) openAPI(w http.ResponseWriter, r *http.Request) (any, error) {
 		return struct{}{}, nil
 	}
 
-	writeBytes(w, http.StatusOK, "application/json", openAPIDocument)
+	apihttp.WriteBytes(w, http.StatusOK, "application/json", openAPIDocument)
 	return nil, nil
 }
 
@@ -37,7 +38,7 @@ func (a *api) sendMetrics(w http.ResponseWriter, r *http.Request) (any, error) {
 			write(&m)
 		}
 	}
-	writeBytes(w, http.StatusOK, promtext.ContentType, []byte(m.String()))
+	apihttp.WriteBytes(w, http.StatusOK, promtext.ContentType, []byte(m.String()))
 	return nil, nil
 }
 
@@ -62,7 +63,7 @@ func (a *api) probe(check func(admin.Status) (answer probeAnswer, yes bool)) han
 		if yes {
 			code = http.StatusOK
 		}
-		return nil, writeJSON(w, code, "application/json", answer)
+		return nil, apihttp.WriteJSON(w, code, "application/json", answer)
 	}
 }
 

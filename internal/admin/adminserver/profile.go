@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 )
 
 // profileSource is implemented by a [Node] that times the steps of workflows.
@@ -27,7 +28,7 @@ func (a *api) profile(_ http.ResponseWriter, r *http.Request) (any, error) {
 		since, err = parseSince(text)
 		return err
 	})
-	if err := readQuery(r, params); err != nil {
+	if err := apihttp.ReadQuery(r, params); err != nil {
 		return nil, err
 	}
 	return node.Profile(r.Context(), since)

@@ -26,7 +26,6 @@ const (
 
 	headerTimeout = 5 * time.Second  // time limit for receiving the header of a request
 	readTimeout   = 10 * time.Second // time limit for receiving a whole request
-	writeTimeout  = 10 * time.Second // time limit for sending an answer, or one event of a stream
 	stopTimeout   = time.Second      // how long requests may continue after the server has begun to stop
 )
 

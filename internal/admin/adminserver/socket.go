@@ -16,6 +16,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
@@ -186,7 +187,7 @@ func (c *localConn) Close() error {
 func publicOnly(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, open := publicPaths[r.URL.Path]; isStranger(r) && (!open || !isReadOnly(r.Method)) {
-			writeProblem(w, &admin.Error{
+			apihttp.WriteProblem(w, &admin.Error{
 				Kind:   admin.KindForbidden,
 				Detail: "the instance belongs to another user",
 				Mend:   "ask as that user, or as root",

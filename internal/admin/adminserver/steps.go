@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 	"github.com/interlok-ha/interlok-ha/internal/release"
 )
@@ -52,7 +53,7 @@ func (a *api) report(w http.ResponseWriter, r *http.Request) (any, error) {
 		}
 	}
 
-	timeout, b, err := readWriteRequest(w, r, new(flag.FlagSet), maxStepsBody)
+	timeout, b, err := apihttp.ReadWriteRequest(w, r, new(flag.FlagSet), maxStepsBody)
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +79,7 @@ func (a *api) report(w http.ResponseWriter, r *http.Request) (any, error) {
 	defer cancel()
 	answer, err := a.Steps.Report(ctx, steps)
 	if err != nil {
-		err = partialError{err, answer.Taken}
+		err = apihttp.Partial(err, answer.Taken)
 	}
 	return answer, err
 }

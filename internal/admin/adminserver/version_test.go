@@ -15,6 +15,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 	"github.com/interlok-ha/interlok-ha/internal/release"
@@ -43,13 +44,13 @@ func (o *otherRelease) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 	switch {
 	case r.Header.Get(stream.LevelHeader) != strconv.Itoa(release.Level):
-		writeProblem(w, errors.New("the request announces no level"))
+		apihttp.WriteProblem(w, errors.New("the request announces no level"))
 	case r.URL.Path == stream.GreetingPath:
 		fmt.Fprint(w, o.document)
 	case r.URL.Path == "/v1/status":
 		fmt.Fprintf(w, `{"instance": {"version": %q}}`, o.version)
 	case o.problem != nil:
-		writeProblem(w, o.problem)
+		apihttp.WriteProblem(w, o.problem)
 	default:
 		fmt.Fprint(w, "{}")
 	}
@@ -178,7 +179,7 @@ func TestInstanceRefusesOnlyProgramsThatAreSurelyTooOld(t *testing.T) {
 		}
 
 		w := httptest.NewRecorder()
-		err = admitProgram(w, r)
+		err = apihttp.AdmitProgram(w, r)
 		isRefused := strings.HasPrefix(fmt.Sprint(err), "the program has interlok-ha "+version+", but the instance")
 		if isRefused != (version != "") || (err != nil) != isRefused {
 			t.Errorf("%q: the error is %v, want a refusal of the version %q", request, err, version)

@@ -6,6 +6,8 @@ import (
 	"net/http"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi/flowserver"
 )
 
 // workflowLister is a [Messages] that can count runs. If reuse is true, it may return an earlier count.
@@ -16,13 +18,13 @@ type workflowLister interface {
 func (a *api) listWorkflows(_ http.ResponseWriter, r *http.Request) (any, error) {
 	var params flag.FlagSet
 	reuse := params.Bool("reuse", false, "")
-	if err := readQuery(r, &params); err != nil {
+	if err := apihttp.ReadQuery(r, &params); err != nil {
 		return nil, err
 	}
 
 	lister, ok := a.Messages.(workflowLister)
 	if !ok {
-		return nil, noWorkflows()
+		return nil, flowserver.ErrNoWorkflows
 	}
 	return lister.Workflows(r.Context(), *reuse)
 }

@@ -1,4 +1,4 @@
-package adminserver
+package apihttp
 
 import (
 	"errors"
@@ -34,7 +34,6 @@ var kinds = map[admin.Kind]struct {
 	flowapi.KindDiffers: {http.StatusConflict, "the run has another input"},
 }
 
-// partialError is the error of a batch request that failed after its first n items were accepted.
 type partialError struct {
 	error
 	n int
@@ -42,8 +41,11 @@ type partialError struct {
 
 func (p partialError) Unwrap() error { return p.error }
 
-// problemOf returns err as a Problem.
-func problemOf(err error) admin.Problem {
+// Partial returns the error of a batch request that failed after its first n items were accepted.
+func Partial(err error, n int) error { return partialError{err, n} }
+
+// ProblemOf returns err as a Problem.
+func ProblemOf(err error) admin.Problem {
 	p := admin.Problem{Kind: admin.KindOf(err), Detail: err.Error()}
 	if e, ok := errors.AsType[*admin.Error](err); ok {
 		p.Mend = e.Mend

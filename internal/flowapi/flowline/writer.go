@@ -1,0 +1,126 @@
+package flowline
+
+import (
+	"context"
+	"io"
+	"runtime"
+	"sync"
+)
+
+const (
+	// maxQueued is how many bytes may wait to be written before further lines wait for room.
+	maxQueued = 16 << 20
+	// maxKeptBuffer is the size of the largest buffer that is used again.
+	maxKeptBuffer = 1 << 20
+)
+
+// FewCalls is the number of open calls up to which a line is unlikely to be joined by another. A program that waits for
+// one run has three: the tasks, the wait, and a report.
+const FewCalls = 4
+
+// Writer writes the lines of many goroutines to one connection, as many as possible with each system call. After an
+// error it closes the connection, so that the reader fails too.
+type Writer struct {
+	conn io.WriteCloser
+
+	// mu guards the fields below.
+	mu            sync.Mutex
+	queued, spare []byte
+	// isWriting is true while a goroutine is responsible for the queued lines.
+	isWriting bool
+	// written is closed after the next write. It is nil if nobody waits.
+	written chan struct{}
+}
+
+// NewWriter returns a writer for a connection.
+func NewWriter(conn io.WriteCloser) *Writer { return &Writer{conn: conn} }
+
+// Write queues the line that consists of head and body. It fails only if ctx ends while the queue has no room.
+//
+// With isAlone the caller may write to the connection itself, which saves waking a goroutine, but blocks the caller
+// while the socket is full.
+func (w *Writer) Write(ctx context.Context, head, body []byte, isAlone bool) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for len(w.queued) > maxQueued {
+		if err := w.awaitWrite(ctx); err != nil {
+			return err
+		}
+	}
+
+	w.queued = append(w.queued, head...)
+	w.queued = append(w.queued, body...)
+	w.queued = append(w.queued, '\n')
+	if w.isWriting {
+		return nil
+	}
+
+	w.isWriting = true
+	if isAlone {
+		w.writeQueued()
+	}
+	if w.isWriting {
+		go w.writeAll()
+	}
+	return nil
+}
+
+// Flush returns when all lines have been written, or the connection has failed.
+func (w *Writer) Flush() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for w.isWriting {
+		_ = w.awaitWrite(context.Background()) // That context never ends.
+	}
+}
+
+// awaitWrite waits for the end of the next write. The caller holds mu, which is released meanwhile.
+func (w *Writer) awaitWrite(ctx context.Context) error {
+	if w.written == nil {
+		w.written = make(chan struct{})
+	}
+	written := w.written
+
+	w.mu.Unlock()
+	defer w.mu.Lock()
+	select {
+	case <-written:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// writeAll writes until the queue is empty.
+func (w *Writer) writeAll() {
+	runtime.Gosched() // The goroutines that are ready can add their lines.
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for w.isWriting {
+		w.writeQueued()
+	}
+}
+
+// writeQueued writes once, and resets isWriting unless further lines have come. The caller holds mu, which is released
+// meanwhile.
+func (w *Writer) writeQueued() {
+	batch := w.queued
+	w.queued = w.spare
+	w.spare = nil
+
+	w.mu.Unlock()
+	if _, err := w.conn.Write(batch); err != nil {
+		_ = w.conn.Close() // The reader reports the failure.
+	}
+	w.mu.Lock()
+
+	if cap(batch) <= maxKeptBuffer {
+		w.spare = batch[:0]
+	}
+	if w.written != nil {
+		close(w.written)
+		w.written = nil
+	}
+	w.isWriting = len(w.queued) > 0
+}
