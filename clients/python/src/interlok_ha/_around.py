@@ -50,8 +50,16 @@ def _make(factory: Factory) -> Any:
     return manager
 
 
+def _has_work() -> bool:
+    """Return whether a try has a manager, or has writes of SQLAlchemy to be checked."""
+    return bool(_factories) or _sqlalchemy_writes.listen()
+
+
 def call(slot: str, body: Callable[[], Json]) -> Json:
     """Call the body of a plain step within the plain managers."""
+    if not _has_work():
+        return body()
+
     with _sqlalchemy_writes.watching(slot) as watched, contextlib.ExitStack() as stack:
         for manager in map(_make, tuple(_factories)):
             if hasattr(manager, "__enter__"):
@@ -62,6 +70,9 @@ def call(slot: str, body: Callable[[], Json]) -> Json:
 
 async def call_async(slot: str, body: Callable[[], Awaitable[Json]]) -> Json:
     """Await the body of an async step within all managers."""
+    if not _has_work():
+        return await body()
+
     async with _sqlalchemy_writes.watching_async(slot) as watched, contextlib.AsyncExitStack() as stack:
         for manager in map(_make, tuple(_factories)):
             if hasattr(manager, "__aenter__"):

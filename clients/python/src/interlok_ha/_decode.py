@@ -6,6 +6,7 @@ import contextlib
 import contextvars
 import dataclasses
 import enum
+import functools
 import json
 import types
 from typing import Any, Literal
@@ -39,6 +40,7 @@ class NotLoaded(ValueError):
         self.module = tag.partition(":")[0]
 
 
+@functools.lru_cache(maxsize=1024)
 def is_converted(kind: Any) -> bool:
     """Return whether a class is a scalar, an enum or a record, which only fitting data can become."""
     is_scalar = scalar_of(kind) is not None or _hints.is_address(kind) or _hints.is_secret(kind)

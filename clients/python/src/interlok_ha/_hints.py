@@ -44,6 +44,9 @@ def of_function(fn: Any, name: str) -> Any:
 
 def split(hint: Any) -> tuple[Any, tuple[Any, ...]]:
     """Return the class of an annotation and its arguments. The class is Literal, UnionType, or object for Any."""
+    if type(hint) is type:  # Most annotations are plain classes.
+        return hint, ()
+
     kind, args = typing.get_origin(hint) or hint, typing.get_args(hint)
     if args and getattr(kind, "__name__", "") in _WRAPPERS:
         return split(args[0])
@@ -110,12 +113,22 @@ def _declared(kind: Any) -> dict[str, Any]:
 def forget() -> None:
     """Evaluate the annotations of classes anew, because their modules may have defined further names."""
     _declared.cache_clear()
+    _own_fields.cache_clear()
 
 
 def fields(kind: Any, args: tuple[Any, ...] = ()) -> dict[str, Any]:
     """Return the annotations of a dataclass, a model, a TypedDict or a NamedTuple. Other classes have no fields."""
     if is_model(kind):
         return {name: field.annotation for name, field in kind.model_fields.items()}
+
+    hints = _own_fields(kind)
+    variables = dict(zip(getattr(kind, "__parameters__", ()), args, strict=False)) if args else None
+    return {name: _substitute(hint, variables) for name, hint in hints.items()} if variables else hints
+
+
+@functools.lru_cache(maxsize=1024)
+def _own_fields(kind: Any) -> dict[str, Any]:
+    """Do the same as fields for a class that is no model, and leave its type variables. Callers share the result."""
     if is_named_tuple(kind):
         names = kind._fields
     elif is_typed_dict(kind):
@@ -124,9 +137,7 @@ def fields(kind: Any, args: tuple[Any, ...] = ()) -> dict[str, Any]:
         names = [f.name for f in dataclasses.fields(kind)]
     else:
         return {}
-    hints = {name: _declared(kind).get(name, Any) for name in names}
-    variables = dict(zip(getattr(kind, "__parameters__", ()), args, strict=False))
-    return {name: _substitute(hint, variables) for name, hint in hints.items()} if variables else hints
+    return {name: _declared(kind).get(name, Any) for name in names}
 
 
 def items(kind: Any, args: tuple[Any, ...], count: int) -> list[Any]:

@@ -5,6 +5,7 @@ import datetime
 import functools
 import importlib
 import inspect
+import operator
 import sys
 import types
 from collections.abc import Callable, Iterable, Iterator
@@ -38,6 +39,8 @@ def dump(what: str, value: object, hint: Any) -> Any:
 
 def _form(value: object, data: object) -> str:
     """Return the form of the data for a value, or "" if it has to be stored without regard to its annotation."""
+    if data is value:  # Only a plain value is its own data.
+        return TYPED
     try:
         return TYPED if _socket.decode(_socket.encode(value)) == data else ""
     except TypeError, ValueError:
@@ -91,7 +94,8 @@ def _may_be_data(kind: Any) -> bool:
         return True
     if kind is getattr(sys.modules.get("sqlalchemy.orm"), "Mapped", ...):  # a column has the value of its argument
         return True
-    is_interface = getattr(kind, "_is_protocol", False) or any(map(is_converted, type.__subclasses__(kind)))
+    subclasses: list[Any] = type.__subclasses__(kind)
+    is_interface = getattr(kind, "_is_protocol", False) or any(map(is_converted, subclasses))
     return is_interface or is_converted(kind) or issubclass(kind, (*PLAIN, list, tuple))
 
 
@@ -166,9 +170,13 @@ class Values:
     def dump_input(self, args: Any, kwargs: Json, typed: bool = True) -> Json:
         """Return the input of a run with its form. A single argument is the input itself, as in other languages."""
         data, named = self._convert(lambda arg, hint: dump("the input", arg, hint if typed else Any), args, kwargs)
-        marked = {"form": _form([args, kwargs], [data, named])} if typed else {}
-        if typed and not marked["form"]:
-            return self.dump_input(args, kwargs, typed=False)
+        marked = {}
+        if typed:
+            is_plain = not named and all(map(operator.is_, args, data, strict=True))
+            marked["form"] = TYPED if is_plain else _form([args, kwargs], [data, named])
+            if not marked["form"]:
+                return self.dump_input(args, kwargs, typed=False)
+
         if len(data) == 1 and not named and not _is_packed(data[0]):
             return marked | {"input": data[0]}
         return marked | {"input": _socket.stored("the input", {"args": data, "kwargs": named})}
