@@ -1,6 +1,5 @@
 """What the worker does with values that Python cannot read, and when its thread dies."""
 
-import io
 import os
 import subprocess
 import sys
@@ -22,8 +21,8 @@ class Link:
 class Unreadable(unittest.TestCase):
     def test_only_the_run_with_such_a_value_is_given_up(self) -> None:
         deep = b"[" * 100_000 + b"]" * 100_000
-        run = b'{"type":"run","attempt":"%s","workflow":"w","id":"1","input":%s}\n'
-        worker = mock.MagicMock(_tasks=io.BytesIO(run % (b"deep", deep) + run % (b"flat", b"1")))
+        run = b'{"type":"run","attempt":"%s","workflow":"w","id":"1","input":%s}'
+        worker = mock.MagicMock(_tasks=[run % (b"deep", deep), run % (b"flat", b"1")])
         worker._reconnect.return_value = False
         with mock.patch.object(_socket, "post") as post, self.assertLogs("interlok_ha", "ERROR"):
             _worker.Worker._receive(worker)

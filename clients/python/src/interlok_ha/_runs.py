@@ -11,9 +11,6 @@ from ._socket import Json
 State = Literal["running", "given-up", "done", "failed", "cancelled"]
 Phase = Literal["working", "queued", "sleeping", "retrying", "waiting"]
 
-_LIST = "list?timeoutMs=30000"
-_CANCEL = "cancel?timeoutMs=30000"
-
 
 @dataclass(frozen=True)
 class CompletedStep:
@@ -61,25 +58,25 @@ class Runs:
     ) -> builtins.list[RunState]:
         """Return up to 10,000 runs, the one that was started last first. `after` is the last id of the page before."""
         query = {"workflow": self.name, "state": state, "phase": phase, "after": after, "limit": limit}
-        return [_run_state(run) for run in _socket.post(_LIST, query)["runs"]]
+        return [_run_state(run) for run in _socket.post("list", query)["runs"]]
 
     async def list_async(
         self, *, state: State | None = None, phase: Phase | None = None, after: str | None = None, limit: int = 100
     ) -> builtins.list[RunState]:
         """Do the same as list without blocking the event loop."""
         query = {"workflow": self.name, "state": state, "phase": phase, "after": after, "limit": limit}
-        return [_run_state(run) for run in (await _socket.post_async(_LIST, query))["runs"]]
+        return [_run_state(run) for run in (await _socket.post_async("list", query))["runs"]]
 
     def cancel(self, id: str) -> bool:
         """Cancel a run and its children, or raise Unknown. Return False if the run is done or has failed.
 
         It returns once the cancel is committed, and compensations may follow. Repeating it does not cut them off.
         """
-        return bool(_socket.post(_CANCEL, self._name(id))["cancelled"])
+        return bool(_socket.post("cancel", self._name(id))["cancelled"])
 
     async def cancel_async(self, id: str) -> bool:
         """Do the same as cancel without blocking the event loop."""
-        return bool((await _socket.post_async(_CANCEL, self._name(id)))["cancelled"])
+        return bool((await _socket.post_async("cancel", self._name(id)))["cancelled"])
 
     def _name(self, id: str) -> Json:
         if not isinstance(id, str):

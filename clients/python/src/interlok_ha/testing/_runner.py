@@ -12,7 +12,7 @@ import socket
 import threading
 import time
 from collections.abc import Callable, Iterator
-from typing import Any, BinaryIO
+from typing import Any
 
 from .. import _socket, _worker
 from .._attempt import Attempt
@@ -109,16 +109,16 @@ class Runner:
             if not new or self._closing.is_set():
                 return
 
-            conn, tasks = _worker.request_tasks(list(new.values()))
-            self._streams.append(_socket.decode(tasks.readline())["attempt"])
+            conn, stream, tasks = _worker.request_tasks(list(new.values()))
+            self._streams.append(stream)
             self._served.update(new)
             _spawn(self._receive, conn, tasks)
 
             while not self._command("serves", workflow=next(iter(new)))["serves"]:
                 time.sleep(POLL)
 
-    def _receive(self, conn: socket.socket, tasks: BinaryIO) -> None:
-        with contextlib.suppress(OSError, Error), conn, tasks:
+    def _receive(self, conn: socket.socket, tasks: Iterator[bytes]) -> None:
+        with contextlib.suppress(OSError, Error), conn:
             for line in tasks:
                 try:
                     task = _socket.decode(line)
@@ -196,7 +196,7 @@ class Runner:
         """Wait for the end of the first run. The engine skips time only meanwhile."""
         name = {"workflow": self._root[0], "id": self._root[1]}
         try:
-            while not self._closing.is_set() and _socket.post("wait?timeoutMs=4000", name)["state"] == "running":
+            while not self._closing.is_set() and _socket.post("wait", name)["state"] == "running":
                 pass
             ended.set_result(None)
         except Exception as e:
