@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"time"
 	"unicode/utf8"
 
 	"github.com/rs/zerolog"
@@ -26,6 +27,9 @@ type Config struct {
 	// tasks. Lists limits the calls that read all runs. Each may be nil.
 	Writes, Streams, Lists *apihttp.Semaphore
 	Log                    zerolog.Logger
+
+	// upgrades has a slot for each open stream.
+	upgrades *apihttp.Semaphore
 }
 
 // call is a request to a route, or a line of a stream.
@@ -35,6 +39,9 @@ type call struct {
 	// compares is the Compare of a start, and defaultForm is its Form if the body has none.
 	compares    bool
 	defaultForm string
+
+	// mayNotLast says that a wait has to free its stream.
+	mayNotLast bool
 
 	// A call of work has these fields. ordered is a value of [flowapi.OrderedHeader].
 	wantsGivenUp bool
@@ -49,7 +56,7 @@ var operations = map[flowline.Op]operation{
 	flowline.Start:  start,
 	flowline.Send:   send,
 	flowline.Work:   work,
-	flowline.Wait:   method(flowapi.Engine.Wait),
+	flowline.Wait:   wait,
 	flowline.Report: method(flowapi.Engine.Report),
 	flowline.State:  method(flowapi.Console.State),
 	flowline.List:   list,
@@ -89,6 +96,24 @@ func method[Engine, In, Out any](f func(Engine, context.Context, In) (Out, error
 		}
 		return f(engine, ctx, in)
 	}
+}
+
+// briefWait is how long a wait takes that may not last. That is enough to return a run that has ended.
+const briefWait = 10 * time.Millisecond
+
+func wait(ctx context.Context, cfg *Config, c call) (any, error) {
+	if c.mayNotLast {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, briefWait)
+		defer cancel()
+	}
+
+	answer, err := method(flowapi.Engine.Wait)(ctx, cfg, c)
+	outcome, _ := answer.(flowapi.Outcome)
+	if c.mayNotLast && outcome.State == flowapi.Running {
+		return nil, &admin.Error{Kind: admin.KindBusy, Detail: "the run has not ended, and too many streams are open"}
+	}
+	return answer, err
 }
 
 func list(ctx context.Context, cfg *Config, c call) (any, error) {

@@ -250,6 +250,7 @@ func (s *session) runWorker(c *openCall) {
 // serve carries out a call, and answers it.
 func (s *session) serve(c *openCall) {
 	request := call{body: c.body, compares: true, wantsGivenUp: true}
+	request.mayNotLast = c.op == flowline.Wait && s.cfg.isCrowded() && s.hasFewCalls()
 	if c.op == flowline.Work {
 		request.sendTask = func(t flowapi.Task) error { return s.sendTask(c, t) }
 	}

@@ -13,13 +13,23 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
-// maxStreams leaves connections of the listener for other requests, such as one to hand mastership over.
-const maxStreams = 384
+const (
+	// maxStreams leaves connections of the listener for other requests, such as one to hand mastership over.
+	maxStreams = 384
+	// With more than crowdedStreams, a wait may not hold a stream. Each waiting thread of Python has one of its own, and
+	// those could leave none for the reports of the awaited runs.
+	crowdedStreams = 256
+)
+
+func (cfg *Config) isCrowded() bool {
+	return cfg.upgrades != nil && cfg.upgrades.Taken() > crowdedStreams
+}
 
 // withUpgrade returns a handler that turns a connection into a stream if the request asks for that. It passes other
 // requests to h.
 func (cfg *Config) withUpgrade(h apihttp.Handler) apihttp.Handler {
-	upgrade := apihttp.NewSemaphore(maxStreams, admin.KindBusy).Limit(cfg.upgrade)
+	cfg.upgrades = apihttp.NewSemaphore(maxStreams, admin.KindBusy)
+	upgrade := cfg.upgrades.Limit(cfg.upgrade)
 	return func(w http.ResponseWriter, r *http.Request) (any, error) {
 		// Over TCP each request has to send the token, which may have been withdrawn since the last one.
 		_, isLocal := r.Context().Value(http.LocalAddrContextKey).(*net.UnixAddr)
