@@ -2,12 +2,14 @@ package folder
 
 import "sync/atomic"
 
-// backlog counts the files that a failing one holds up, for the status.
+// backlog is what the scanner and the worker share about the waiting files.
 type backlog struct {
 	// offered counts the files in the folder "in" that may be read, and unfinished those that precede them.
 	offered, unfinished atomic.Int64
 	// isBlocked says that the first unfinished file has failed, and will be tried again.
 	isBlocked atomic.Bool
+	// returns counts the batches that have gone back to the folder "in". Their files precede all earlier offers.
+	returns atomic.Int64
 }
 
 // heldUp returns how many files wait behind a failing one.

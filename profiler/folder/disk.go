@@ -6,6 +6,8 @@ import (
 	"os"
 	"syscall"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
@@ -13,6 +15,8 @@ import (
 type disk interface {
 	mkdir(path string) error
 	rename(from, to string) error
+	// renameFile is like rename for a folder in which others create files. It fails rather than risk replacing one.
+	renameFile(from, to string) error
 	sync(path string) error
 	// fuseType returns the type of a folder's file system if that is FUSE, and otherwise "".
 	fuseType(dir string) string
@@ -26,6 +30,27 @@ func (localDisk) mkdir(path string) error { return os.Mkdir(path, 0o777) }
 // sync writes a file or a folder to the disk, where the system can do that. Some network file systems cannot sync a
 // folder, and Windows syncs only what is open for writing.
 func (localDisk) sync(path string) error { return smallfile.SyncDir(path) }
+
+// syncAll syncs the paths at the same time, so that they share the waits for the disk.
+func syncAll(d disk, paths ...string) error {
+	if len(paths) == 1 {
+		return d.sync(paths[0])
+	}
+
+	var all errgroup.Group
+	for _, path := range paths {
+		all.Go(func() error { return d.sync(path) })
+	}
+	return all.Wait()
+}
+
+// relink moves a file by way of a second name. Unlike a rename, that refuses an existing target on NFS too.
+func relink(from, to string) error {
+	if err := os.Link(from, to); err != nil {
+		return err
+	}
+	return os.Remove(from)
+}
 
 // isUnsupported reports whether the kernel or the file system lacks the operation that has returned err.
 func isUnsupported(err error) bool {

@@ -9,10 +9,15 @@ import (
 
 // rename fails if the target exists. NFS lacks the flag for that, so there only the caller's choice of a free name
 // protects the target.
-func (localDisk) rename(from, to string) error {
+func (localDisk) rename(from, to string) error { return renameOr(os.Rename, from, to) }
+
+func (localDisk) renameFile(from, to string) error { return renameOr(relink, from, to) }
+
+// renameOr renames without replacing the target, or calls fallback if the file system cannot do that.
+func renameOr(fallback func(from, to string) error, from, to string) error {
 	err := unix.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, to, unix.RENAME_NOREPLACE)
 	if isUnsupported(err) {
-		return os.Rename(from, to)
+		return fallback(from, to)
 	}
 	if err != nil {
 		return &os.LinkError{Op: "rename", Old: from, New: to, Err: err}

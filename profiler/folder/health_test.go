@@ -23,7 +23,7 @@ func TestMissingFolderIsReportedAndNotCreated(t *testing.T) {
 
 // The status shows only an error that has lasted for a minute, so the retries must not interrupt the report.
 func TestFailingMoveIsReportedWithoutInterruption(t *testing.T) {
-	for _, target := range []string{"work/new", "work/HASH", "done"} {
+	for _, target := range []string{"work", "work/HASH", "done"} {
 		t.Run(target, func(t *testing.T) {
 			withRig(t, func(r *rig) {
 				r.disk.intercept(func(op, path string, do func() error) error {

@@ -80,9 +80,15 @@ func TestMarkerIsDurablyGoneBeforeItsFileGetsAHash(t *testing.T) {
 			r.promote()
 			r.pass(15 * time.Second)
 
-			claimed := slices.Index(stepsOfAFile, "sync work/new/a")
-			handled := slices.Index(stepsOfAFile, "handle")
-			r.wantPosts(slices.Concat(stepsOfAFile[:claimed], steps, stepsOfAFile[claimed:handled])...)
+			claim := []string{
+				"sync in/a", "mkdir work", "sync .", "mkdir work/new", "sync work",
+				"rename work/new/a", "sync work/new", "sync in",
+			}
+			identify := []string{
+				"sync work/new/a", "mkdir work/HASH", "sync work",
+				"rename work/HASH/a", "sync work/HASH", "sync work/new",
+			}
+			r.wantPosts(slices.Concat(claim, steps, identify)...)
 		})
 	}
 }

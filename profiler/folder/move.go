@@ -53,6 +53,23 @@ func (t *tree) move(from, to place, permit func() error) error {
 	return nil
 }
 
+// moveBack returns a claimed file to the folder "in". It fails if another upload has taken the name.
+func (t *tree) moveBack(file place) error {
+	source := t.pathOf(file)
+	defer t.health.watch(source)()
+
+	if err := t.disk.renameFile(source, t.path(inFolder, file.name)); err != nil {
+		return err
+	}
+	if err := t.disk.sync(t.path(inFolder)); err != nil {
+		return err
+	}
+	if err := t.vacate(file.hash); err != nil {
+		return err
+	}
+	return t.disk.sync(t.path(workFolder))
+}
+
 // prepare creates the folders of the place p, and returns a path there that no file has. It never creates Options.Dir.
 func (t *tree) prepare(from, p place) (string, error) {
 	dirs := []string{t.path(p.folder), t.path(p.folder, p.hash)}

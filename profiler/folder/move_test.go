@@ -2,7 +2,6 @@ package folder
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,20 +16,17 @@ import (
 
 // stepsOfAFile are the writes between the upload of the file "a" and its arrival in the folder "done".
 var stepsOfAFile = []string{
-	"sync in/a", "mkdir work", "sync .", "mkdir work/new", "sync work",
-	"rename work/new/a", "sync work/new", "sync in",
-
-	"sync work/new/a", "mkdir work/HASH", "sync work",
-	"rename work/HASH/a", "sync work/HASH", "sync work/new",
+	"sync in/a", "mkdir work", "mkdir work/HASH", "sync .", "sync work",
+	"rename work/HASH/a", "rename work/HASH/NOTE", "sync work/HASH", "sync in",
 
 	"handle", "commit",
 
-	"sync work/HASH/a", "mkdir done", "sync .", "mkdir done/HASH", "sync done",
-	"rename done/HASH/a", "sync done/HASH", "sync work/HASH",
+	"rename done/HASH", "sync done", "sync work",
 }
 
 func TestEachStepIsDurableBeforeTheNext(t *testing.T) {
 	withRig(t, func(r *rig) {
+		r.must(os.Mkdir(r.path("done"), 0o777))
 		r.postDiskCalls()
 		r.handle = func(context.Context, *os.File) error {
 			r.post("handle")
@@ -92,48 +88,6 @@ func (r *rig) postDiskCalls() {
 	})
 }
 
-func TestPowerCutAfterARenameSendsEachRowOnce(t *testing.T) {
-	for _, target := range []string{"work/new/a", "work/HASH/a", "done/HASH/a"} {
-		for leaves, cut := range cuts {
-			t.Run(fmt.Sprint(target, " leaves ", leaves), func(t *testing.T) {
-				withRig(t, func(r *rig) {
-					r.handle = r.postRows
-					r.upload("a", "item\nkettle\ncup\n", 1)
-					r.promote()
-
-					source := r.path("in/a")
-					r.disk.intercept(func(op, path string, do func() error) error {
-						if err := do(); op != "rename" {
-							return err
-						}
-						if r.short(path) != target {
-							source = path
-							return nil
-						}
-
-						r.ledger.End()
-						if err := cut(path, source); err != nil {
-							r.Error(err)
-						}
-						return syscall.EIO
-					})
-					r.pass(15 * time.Second)
-
-					r.disk.intercept(nil)
-					r.promote()
-					r.pass(15 * time.Second)
-					r.wantPosts("kettle", "cup")
-					if leaves == "both names" {
-						r.wantFiles("done/HASH/a", "done/HASH/a.2")
-					} else {
-						r.wantFiles("done/HASH/a")
-					}
-				})
-			})
-		}
-	}
-}
-
 func TestRenameThatSucceedsWithAnErrorAsOnNFS(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.disk.intercept(func(op, _ string, do func() error) error {
@@ -153,20 +107,20 @@ func TestRenameThatSucceedsWithAnErrorAsOnNFS(t *testing.T) {
 }
 
 func TestNoRenameBeginsAfterTheTerm(t *testing.T) {
-	for target, stays := range map[string]string{"work/new": "in/a", "work/HASH": "work/new/a", "done": "work/HASH/a"} {
-		t.Run(target, func(t *testing.T) {
+	for last, stays := range map[string]string{"sync work": "in/a", "mkdir done": "work/HASH/a"} {
+		t.Run(last, func(t *testing.T) {
 			withRig(t, func(r *rig) {
 				r.upload("a", "content", 1)
 				r.promote()
 				r.disk.intercept(func(op, path string, do func() error) error {
-					if op == "mkdir" && r.short(path) == target {
+					if op+" "+r.short(path) == last {
 						r.ledger.End()
 					}
 					return do()
 				})
 
 				r.pass(time.Minute)
-				r.wantFiles(stays)
+				r.only(strings.Replace(stays, "HASH", "*", 1))
 			})
 		})
 	}

@@ -17,7 +17,7 @@ import (
 // stepsOfADraft are the writes and the commits of one call of Produce.
 var stepsOfADraft = []string{
 	"commit", "commit",
-	"mkdir out/.KEY", "sync out/.KEY/.TRY", "sync out", "sync out/.KEY", "commit",
+	"mkdir out/.KEY", "sync out", "sync out/.KEY", "commit",
 	"sync out/.KEY", "rename out/a", "sync out", "sync out/.KEY", "commit",
 }
 

@@ -65,7 +65,7 @@ func (w *worker) searchRetried(ctx context.Context) (retriedSearch, error) {
 			lacking[message.ID] = true
 			search.otherCount++
 		case file.folder == errorFolder:
-			search.files = append(search.files, unfinishedFile{*file, message.FirstMs})
+			search.files = append(search.files, unfinishedFile{place: *file, firstMs: message.FirstMs})
 		}
 	}
 

@@ -168,6 +168,7 @@ func (r *rig) short(path string) string {
 	relative, _ := filepath.Rel(r.options.Dir, path)
 	relative = regexp.MustCompile(`interlok-[0-9a-f-]{36}`).ReplaceAllString(relative, "KEY")
 	relative = regexp.MustCompile(`[A-Z2-7]{26}`).ReplaceAllString(relative, "TRY")
+	relative = regexp.MustCompile(claimPrefix+`\d+`).ReplaceAllString(relative, "NOTE")
 	return regexp.MustCompile(`[0-9a-f]{24}`).ReplaceAllString(filepath.ToSlash(relative), "HASH")
 }
 
@@ -191,7 +192,7 @@ func (r *rig) wantFiles(want ...string) {
 func (r *rig) isNoteOfClaimedFile(path string) bool {
 	claimed, err := filepath.Glob(r.path("work/*/[^.]*"))
 	r.must(err)
-	return len(claimed) > 0 && strings.HasPrefix(filepath.Base(path), claimPrefix)
+	return len(claimed) > 0 && r.short(path) == "work/HASH/NOTE"
 }
 
 // wantReport checks that the error which the master has of the folder contains a text. "" stands for no error.
@@ -267,6 +268,8 @@ type hookedDisk struct {
 	hook diskHook
 	// fuse is the type of FUSE that the disk pretends to be, or "".
 	fuse string
+	// sources has the former path of each file or folder that was about to be renamed.
+	sources map[string]string
 }
 
 // diskHook gets the name of an operation, and the path that it creates or syncs. The function do carries it out.
@@ -304,8 +307,29 @@ func (d *hookedDisk) mkdir(path string) error {
 	return d.call("mkdir", path, func() error { return localDisk{}.mkdir(path) })
 }
 
+func (d *hookedDisk) noteSource(from, to string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.sources == nil {
+		d.sources = map[string]string{}
+	}
+	d.sources[to] = from
+}
+
+func (d *hookedDisk) sourceOf(path string) string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.sources[path]
+}
+
 func (d *hookedDisk) rename(from, to string) error {
+	d.noteSource(from, to)
 	return d.call("rename", to, func() error { return localDisk{}.rename(from, to) })
+}
+
+func (d *hookedDisk) renameFile(from, to string) error {
+	d.noteSource(from, to)
+	return d.call("rename", to, func() error { return localDisk{}.renameFile(from, to) })
 }
 
 func (d *hookedDisk) sync(path string) error {
