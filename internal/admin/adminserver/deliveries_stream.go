@@ -18,8 +18,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
-// A program can upgrade a connection to deliveryProtocol, and then send its requests for deliveries as lines. That saves
-// the cost of HTTP, and changes no rule. PROTOCOL.md §12.8 has the format.
+// A program can upgrade a connection to deliveryProtocol, and then send its requests for deliveries as lines. That
+// saves the cost of HTTP, and changes no rule. PROTOCOL.md §12.8 has the format.
 const (
 	deliveryProtocol = "interlok-ha-deliveries/1"
 	// maxDeliveryRequests limits the requests of one stream that are in progress. Further lines stay unread.
