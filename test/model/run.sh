@@ -34,6 +34,10 @@ pattern() {
 	S15) echo 'assertion violated .*dead\[' ;;
 	S16) echo 'assertion violated .*shut\[' ;;
 	S18) echo 'assertion violated .*committed\[e\]&' ;;
+	sure) echo 'assertion violated .*echo\[' ;;
+	copies) echo 'assertion violated .*in\[1\]\|\|in\[2\]' ;;
+	old) echo 'assertion violated .*announces\[' ;;
+	unawaited) echo 'assertion violated .*alone' ;;
 	stranded) echo 'assertion violated .*died==0' ;;
 	reached) echo 'assertion violated .*(called_off|top|acked|committed\[e\]|&8\))==0' ;;
 	esac
@@ -49,7 +53,7 @@ build() {
 	gcc -DSAFETY -DNOREDUCE -DMEMLIM="$mem" $3 -o pan pan.c 2>gcc.out || { cat gcc.out >&2; exit 1; }
 }
 
-# check NAME MODEL EXPECTED FLAGS: EXPECTED = none | S1 | S2 | S13 | S15 | S16 | S18 | stranded | reached
+# check NAME MODEL EXPECTED FLAGS: EXPECTED = none | S1 | S2 | S13 | S15 | S16 | S18 | any other word of pattern
 check() {
 	local name=$1 model=$2 flags=$4
 	if [ "$mode" = trail ]; then
@@ -115,6 +119,7 @@ check log             log      none "-DCR=1"
 check log-two-die     log      none "-DCR=2 -DMAX=4"
 check sealed          sealed   none "-DTERMS=3"
 check voters          voters   none "-DCHANGES=1"
+check quorum-alone    quorum   none "-DOWN=1"
 
 # --- witnesses: with no tick of time, a second reign can only come from ... ---
 check by-release      lease reached "-DWITNESS -DNO_TICK -DCR=0"
@@ -125,6 +130,7 @@ check in-step         log      reached "-DWITNESS"
 check without-pull    sealed   reached "-DWITNESS"
 check after-call-off  handover reached "-DWITNESS"
 check newcomer        voters   reached "-DWITNESS"
+check without-slave   quorum   unawaited "-DWITNESS"
 
 if [ "$mode" != quick ]; then
 	# --- mutants: the cache's log, S13 to S16 must break ---
@@ -141,6 +147,12 @@ if [ "$mode" != quick ]; then
 	check short-log       sealed   S18 "-DONLY_S18 -DSHORT_LOG"
 	check put-after-seal  sealed   S18 "-DONLY_S18 -DLATE_PUT"
 	check no-promise      sealed   S18 "-DONLY_S18 -DNO_PROMISE"
+
+	# --- mutants: each removes one condition of a commit by the quorum alone ---
+	check still-listed    quorum   sure "-DSTILL_LISTED"
+	check no-list-ack     quorum   sure "-DNO_LIST_ACK"
+	check one-copy        quorum   copies "-DOWN=3 -DONE_COPY"
+	check any-slave       quorum   old "-DANY_SLAVE"
 
 	# --- mutants: the list of voters, S1 (two masters) must break ---
 	check unlisted        voters   S1 "-DUNLISTED"
@@ -189,6 +201,7 @@ if [ "$mode" = full ]; then
 	check together-late lease none "-DDISK -DREEP -DDUP -DLATE -DTP=1 -DTL=1"
 	check embargo-end   lease none "-DCR=1 -DEMB_END"
 	check two-changes   voters none "-DCHANGES=2"
+	check heavy-master  quorum none "-DOWN=3 -DMAX=5"
 	check four-seals    sealed none "-DTERMS=4"
 	check four-terms    voters none "-DCHANGES=1 -DTERMS=4"
 fi

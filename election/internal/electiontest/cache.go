@@ -124,6 +124,8 @@ type member struct {
 
 	id      heartbeat.InstanceID
 	counted uint64 // the last record for which its votes count
+
+	unlisted bool // This is set only in a frame, and says that the master lists no slave as surely in sync.
 }
 
 func (s *sim) caches() bool { return s.sc.Cache != CacheOff }
@@ -251,6 +253,7 @@ func (n *node) cacheTick(run uint64) {
 	for i, o := range s.nodes {
 		if m := c.member[i]; m.boot > 0 {
 			log, epoch, boot := c.log, c.epoch, n.boot
+			m.unlisted = c.tally.unlistedAt > 0 && s.sc.Lacks&LackUnlist == 0
 			s.stream(n, o, func() { o.frame(n, boot, m, epoch, log) })
 		}
 	}
@@ -301,10 +304,12 @@ func (n *node) frame(from *node, boot int, m member, epoch uint64, log wlog) {
 		}
 	}
 	c.lacks = 0
-	if m.in {
-		c.sure = max(c.sure, m.stamp+n.s.socketTimeout()*4/5)
-	}
 	if !log.pos().Less(c.took) {
+		if m.unlisted {
+			c.sure = 0
+		} else if m.in {
+			c.sure = max(c.sure, m.stamp+n.s.socketTimeout()*4/5)
+		}
 		if c.takeOver(log) {
 			n.s.rep.Cuts++
 		}

@@ -33,6 +33,9 @@ type tally struct {
 	probe    uint64 // the copies lag if they take too long to reach this record
 	probedAt time.Duration
 	reported election.Committed
+
+	// unlistedAt is the first record since the master lists no slave as surely in sync. It is 0 while it lists them.
+	unlistedAt uint64
 }
 
 // commits reports whether the node commits by a quorum.
@@ -163,7 +166,47 @@ func (n *node) keptByQuorum(lent int) (end uint64, holders []holder) {
 	return end, holders
 }
 
-// commit acknowledges the records that a quorum has, and all slaves in sync.
+// updateList decides whether the master lists its slaves in sync, or commits by the quorum alone (PROTOCOL.md §10.5).
+func (n *node) updateList() {
+	inSync, durable := 0, 0
+	for i, m := range n.c.member {
+		if m.in {
+			inSync++
+		}
+		if m.in && n.s.nodes[i].durable() {
+			durable++
+		}
+	}
+
+	t := &n.c.tally
+	switch {
+	case !n.durable() || inSync < 2 || durable < inSync:
+		t.unlistedAt = 0
+	case t.unlistedAt == 0:
+		t.unlistedAt = n.c.log.end + 1
+	}
+}
+
+// keptByTwo returns the last record that is on two disks, if the master commits by the quorum alone. Otherwise it
+// returns 0. acked is the last record that all slaves in sync have.
+func (n *node) keptByTwo(acked uint64) uint64 {
+	t := &n.c.tally
+	if t.unlistedAt == 0 || acked < t.unlistedAt || t.holders.Forced {
+		return 0
+	}
+
+	onDisk := []uint64{n.counted()}
+	for _, m := range n.c.member {
+		if m.in {
+			onDisk = append(onDisk, m.counted)
+		}
+	}
+	slices.Sort(onDisk)
+	return onDisk[len(onDisk)-2]
+}
+
+// commit acknowledges the records that a quorum has. The slaves in sync need them too, unless the master commits by the
+// quorum alone.
 func (n *node) commit() {
 	c := &n.c
 	n.noteReliance()
@@ -171,11 +214,20 @@ func (n *node) commit() {
 	if c.tally.holders.Forced {
 		end, holders = n.counted(), []holder{{n, n.boot}}
 	}
+
+	acked := c.log.end
 	for _, m := range c.member {
 		if m.in {
-			end = min(end, m.acked)
+			acked = min(acked, m.acked)
 		}
 	}
+	end = min(end, acked)
+
+	n.updateList()
+	if byQuorum, copies := n.keptByQuorum(0); min(byQuorum, n.keptByTwo(acked)) > end {
+		end, holders = min(byQuorum, n.keptByTwo(acked)), copies
+	}
+
 	// A caller learns of a commit only while the lease lasts. An asynchronous put waits for none.
 	if end > c.acked && n.s.sc.Cache.awaited() && n.guard.Open(n.local()) {
 		c.acked = end

@@ -18,6 +18,7 @@ const (
 	LackPullSeal                  // a copy that was pulled from takes older frames on
 	LackSync                      // a durable node's votes count for records that it has not synced
 	LackOwnTerm                   // a master commits records of earlier terms by counting their copies
+	LackUnlist                    // slaves are surely in sync although the master commits without them
 )
 
 // rule names one thing that can be switched off.
@@ -98,6 +99,7 @@ var rules = []namedRule{
 	{name: "pull-seal", lack: LackPullSeal},
 	{name: "sync", lack: LackSync},
 	{name: "own-term", lack: LackOwnTerm},
+	{name: "unlist", lack: LackUnlist},
 }
 
 func findRule(name string) (namedRule, error) {
