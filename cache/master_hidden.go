@@ -113,7 +113,7 @@ func (c *master) revealCommittedWrites() {
 		return
 	}
 
-	for v := h.first; v != nil && c.isCommitted(v.replacedBy, forPut); v = h.first {
+	for v := h.first; v != nil && c.isCommitted(v.replacedBy, forRead); v = h.first {
 		h.unindex(v)
 
 		h.memory -= v.memory()
