@@ -173,7 +173,23 @@ type localConn struct {
 }
 
 // RemoteAddr returns the address that net/http copies to http.Request.RemoteAddr.
-func (c *localConn) RemoteAddr() net.Addr { return &net.UnixAddr{Name: c.from, Net: "unix"} }
+func (c *localConn) RemoteAddr() net.Addr {
+	return &localAddr{UnixAddr: net.UnixAddr{Name: c.from, Net: "unix"}, socket: c.Conn}
+}
+
+// localAddr is the remote address of a localConn. It also has the socket, which netutil.LimitListener hides.
+type localAddr struct {
+	net.UnixAddr
+	socket net.Conn
+}
+
+// socketOf returns the socket of a connection to the Unix socket. It returns any other connection unchanged.
+func socketOf(conn net.Conn) net.Conn {
+	if addr, ok := conn.RemoteAddr().(*localAddr); ok {
+		return addr.socket
+	}
+	return conn
+}
 
 // Close closes the connection.
 func (c *localConn) Close() error {

@@ -47,6 +47,8 @@ func (s *gatedSession) Apply(c call.Call) (ledger.Answer, error) {
 	return ledger.Answer{Left: time.Minute}, nil
 }
 
+func (s *gatedSession) BeginCommit(_ []ledger.Pending, then func(isFinal bool)) { then(false) }
+
 func (s *gatedSession) Commit(all []ledger.Pending) {
 	s.entered <- struct{}{}
 	select {

@@ -72,6 +72,7 @@ type Pending struct {
 // must not wait for a commit.
 type Server interface {
 	Apply(c call.Call) (Answer, error)
+	BeginCommit(all []Pending, then func(isFinal bool))
 	Commit(all []Pending)
 	Close()
 }

@@ -3,6 +3,7 @@ package ledger
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
 )
@@ -48,18 +49,77 @@ func (s *Session) Commit(all []Pending) {
 		if left == 0 || p.Answer.term != term { // another master may lack the records
 			p.Err = ErrNotMaster
 		}
-		l.endWait(&p.Answer, p.Err)
-
 		if p.Err == nil {
-			p.Answer.Left = left
-			p.Answer.term = 0
-			p.Answer.unsaved = nil
-			p.Answer.publisher = nil
+			l.makeFinal(&p.Answer, left)
 			continue
 		}
+
+		l.endWait(&p.Answer, p.Err)
 		p.Withdrawn = s.withdrawStart(&p.Answer, p.Err)
 		p.Answer = Answer{}
 	}
+}
+
+// Notifier is a [Store] that can report a commit without a goroutine that waits for it.
+type Notifier interface {
+	// AfterCommit calls then once, when all writes so far are committed. If that fails or takes long, the argument is
+	// false, and Commit has the outcome. Any goroutine may make the call, which must neither block nor lock the store.
+	AfterCommit(then func(isCommitted bool))
+}
+
+// BeginCommit is like Commit for the usual case, in which the commit succeeds soon and is all that the answers need. It
+// does not wait, but calls then once, which must not block. If the argument is false, the answers are unchanged, and
+// still have to pass Commit.
+func (s *Session) BeginCommit(all []Pending, then func(isFinal bool)) {
+	l := s.ledger
+	store, notifies := l.store.(Notifier)
+	if !notifies || !l.saveForPlainCommit(all) {
+		then(false)
+		return
+	}
+
+	store.AfterCommit(func(isCommitted bool) { then(isCommitted && l.makeAllFinal(all)) })
+}
+
+// saveForPlainCommit saves the records on which the answers rely. It returns false if that fails, or if an answer needs
+// more than a commit.
+func (l *Ledger) saveForPlainCommit(all []Pending) bool {
+	for i := range all {
+		a := &all[i].Answer
+		needsMore := a.WaitsAlone() || a.needsSlave || a.hasLargeReply
+		if needsMore || a.refusal != nil {
+			return false
+		}
+		if a.unsaved != nil && l.ensureSaved(a.unsaved) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// makeAllFinal makes committed answers final, and returns true. It changes none if the term of one has ended.
+func (l *Ledger) makeAllFinal(all []Pending) bool {
+	term := l.term.Load()
+	left := l.leaseLeft(term)
+	for i := range all {
+		if left == 0 || all[i].Answer.term != term {
+			return false
+		}
+	}
+
+	for i := range all {
+		l.makeFinal(&all[i].Answer, left)
+	}
+	return true
+}
+
+// makeFinal ends the wait of an answer whose commit has succeeded. left is the rest of the lease.
+func (l *Ledger) makeFinal(a *Answer, left time.Duration) {
+	l.endWait(a, nil)
+	a.Left = left
+	a.term = 0
+	a.unsaved = nil
+	a.publisher = nil
 }
 
 // commitFor waits for the one commit that these answers share. unreplicated refuses only those that need a slave.

@@ -77,9 +77,20 @@ func (c Calls) Request(fields func([]byte) []byte, paced bool) (left time.Durati
 	}
 
 	s.appendCall(s.tag, fields)
-	s.send(true, s.hasLoneCaller())
+	isLone := s.hasLoneCaller()
+	s.send(true, isLone)
+
+	readsItself := isLone && s.nobodyReads
+	if readsItself {
+		s.nobodyReads = false
+	} else {
+		s.wakeReader()
+	}
 	mu.Unlock()
 
+	if readsItself {
+		s.readUntil(answer)
+	}
 	v := <-answer
 	return v.left, v.rest, v.err
 }

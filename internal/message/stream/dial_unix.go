@@ -40,12 +40,3 @@ func newSocket() (int, error) {
 	}
 	return fd, nil
 }
-
-// tryWrite writes as much of b to a socket from dial as there is room for, and returns how much that was. It does not
-// report an error, because the next ordinary write fails too.
-func tryWrite(conn *os.File, b []byte) (n int) {
-	if raw, err := conn.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { n, _ = syscall.Write(int(fd), b) })
-	}
-	return max(n, 0)
-}

@@ -2,14 +2,14 @@ package stream
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"os"
 	"runtime"
-	"strconv"
 	"sync"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/fileio/nonblock"
 )
 
 // Protocol is the upgrade that an instance offers in its answers to POST /v1/steps. PROTOCOL.md §12 describes it.
@@ -33,8 +33,9 @@ var errNoUpgrade = errors.New("the instance has refused the stream of steps: it 
 // ErrOtherUser is the error for a stream that the instance has refused because of the program's user.
 var ErrOtherUser = errors.New("the instance accepts reports only from its own user and from root")
 
-// stream is an upgraded connection, which all profilers of the program share. One goroutine writes it, and another
-// one reads it. It never connects again: if the instance closes it, the calls without an answer fail.
+// stream is an upgraded connection, which all profilers of the program share. One goroutine writes it, and another one
+// reads it, unless a lone caller does both itself. It never connects again: if the instance closes it, the calls
+// without an answer fail.
 type stream struct {
 	socket     string
 	conn       *os.File
@@ -46,7 +47,12 @@ type stream struct {
 	answeredCalls sync.Pool   // answeredCalls has the channels of answered calls for reuse.
 	lease         sharedLease // lease renews the permissions of the work in progress.
 
+	input input         // input belongs to the goroutine that reads at present.
+	turn  chan struct{} // turn receives a value when the reading goroutine has to read again.
+
 	// mu guards the fields below.
+	nobodyReads bool // nobodyReads is true while the reading goroutine rests, and no caller reads in its place.
+
 	tag    int64                  // tag is the number of the last call.
 	open   map[int64]chan verdict // open has the calls without an answer, by their tags. Each channel has room for it.
 	unread []int64                // unread has the tags of the paced calls that the instance may not have read.
@@ -84,7 +90,7 @@ func upgrade(socket string) error {
 		return err
 	}
 
-	streams[socket] = startStream(socket, conn, answerTimeout)
+	streams[socket] = startStream(socket, conn, answerTimeout, restTime)
 	return nil
 }
 
@@ -116,13 +122,15 @@ func handshake(socket string) (*os.File, error) {
 }
 
 // startStream starts the goroutines that write and read an upgraded connection.
-func startStream(socket string, conn *os.File, period time.Duration) *stream {
+func startStream(socket string, conn *os.File, period, rest time.Duration) *stream {
 	s := &stream{
 		socket:     socket,
 		conn:       conn,
 		period:     period,
 		wake:       make(chan struct{}, 1),
 		gone:       make(chan struct{}),
+		input:      input{buf: make([]byte, answerBufferSize)},
+		turn:       make(chan struct{}, 1),
 		pacedSlots: make(chan struct{}, maxUnread),
 		open:       map[int64]chan verdict{},
 		batchTimer: time.NewTimer(batchDelay),
@@ -130,7 +138,7 @@ func startStream(socket string, conn *os.File, period time.Duration) *stream {
 
 	go s.write()
 	go func() {
-		s.read()
+		s.read(rest)
 		s.end()
 	}()
 	return s
@@ -141,7 +149,7 @@ func startStream(socket string, conn *os.File, period time.Duration) *stream {
 // socket itself, which saves waking the writing goroutine. The caller holds mu.
 func (s *stream) send(urgent, lone bool) {
 	if lone && len(s.lines) > 0 {
-		s.lines = append(s.lines[:0], s.lines[tryWrite(s.conn, s.lines):]...)
+		s.lines = append(s.lines[:0], s.lines[nonblock.Write(s.conn, s.lines):]...)
 	}
 
 	switch {
@@ -204,83 +212,6 @@ func (s *stream) write() {
 			close(written)
 		}
 	}
-}
-
-// read passes the instance's answers to their callers, until the stream breaks or the instance stays silent for more
-// than maxSilentPeriods while answers are due.
-//
-// read counts the timeouts of its reads, and not the time on the clock. If this program was frozen, the clock would
-// show a long silence that is not the instance's fault.
-func (s *stream) read() {
-	buf := make([]byte, answerBufferSize)
-	have := 0
-
-	_ = s.conn.SetReadDeadline(time.Now().Add(s.period)) // only a closed file causes an error
-	for silent := 0; silent <= maxSilentPeriods; {
-		n, err := s.conn.Read(buf[have:])
-		switch {
-		case errors.Is(err, os.ErrDeadlineExceeded):
-			silent++
-			if s.isIdle() {
-				silent = 0
-			}
-			_ = s.conn.SetReadDeadline(time.Now().Add(s.period))
-		case err != nil:
-			return
-		default:
-			silent = 0
-			have = copy(buf, s.dispatchAnswers(buf[:have+n]))
-			if have == maxAnswer {
-				return
-			} else if have == len(buf) {
-				buf = append(buf, make([]byte, have)...)
-			}
-		}
-	}
-}
-
-// isIdle reports whether the stream expects nothing from the instance, so that its silence means nothing.
-func (s *stream) isIdle() bool {
-	mu.Lock()
-	defer mu.Unlock()
-	return len(s.open) == 0 && !s.writing
-}
-
-// dispatchAnswers passes each complete line of text to the caller that waits for it. It returns the beginning of a line
-// that is not complete.
-func (s *stream) dispatchAnswers(text []byte) []byte {
-	mu.Lock()
-	defer mu.Unlock()
-
-	for released := 0; ; {
-		line, rest, isWhole := bytes.Cut(text, []byte{'\n'})
-		if !isWhole {
-			s.hasManyCallers = released > 1
-			return text
-		}
-		text = rest
-
-		number, outcome, _ := bytes.Cut(line, []byte{'\t'})
-		tag, _ := strconv.ParseInt(string(number), 10, 64) // no open call has the tag 0
-		answer, known := s.open[tag]
-		if !known {
-			continue
-		}
-
-		delete(s.open, tag)
-		s.noteRead(tag)
-		released++
-		answer <- verdictOf(outcome)
-	}
-}
-
-// verdictOf decodes what follows the tag in the line of an answer: the permitted milliseconds, or an error as JSON.
-func verdictOf(outcome []byte) verdict {
-	number, rest, _ := bytes.Cut(outcome, []byte{'\t'})
-	if ms, err := strconv.ParseInt(string(number), 10, 64); err == nil {
-		return verdict{left: time.Duration(ms) * time.Millisecond, rest: bytes.Clone(rest)}
-	}
-	return verdict{err: parseResult(outcome).problem("the answer is not understood")}
 }
 
 // end closes the stream, and fails the calls that have no answer.

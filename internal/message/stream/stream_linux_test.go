@@ -13,14 +13,20 @@ import (
 
 // farEnd returns the calls on a new stream, and the instance's end of that stream.
 func farEnd(t *testing.T, period time.Duration) (Calls, *os.File) {
+	near, far := socketPair(t)
+	return Calls{startStream(t.Name(), near, period, restTime)}, far
+}
+
+// socketPair returns the program's end of a new connection, and the instance's.
+func socketPair(t *testing.T) (near, far *os.File) {
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_NONBLOCK|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	far := os.NewFile(uintptr(fds[1]), "far")
+	far = os.NewFile(uintptr(fds[1]), "far")
 	t.Cleanup(func() { far.Close() })
-	return Calls{startStream(t.Name(), os.NewFile(uintptr(fds[0]), "near"), period)}, far
+	return os.NewFile(uintptr(fds[0]), "near"), far
 }
 
 // request sends a call with this text, and returns the channel that receives its error.
