@@ -16,8 +16,8 @@ import (
 const (
 	// maxStreams leaves connections of the listener for other requests, such as one to hand mastership over.
 	maxStreams = 384
-	// With more than crowdedStreams, a wait may not hold a stream. Each waiting thread of Python has one of its own, and
-	// those could leave none for the reports of the awaited runs.
+	// With more than crowdedStreams, a wait may not hold a stream. Each waiting thread of Python has one of its own,
+	// and those could leave none for the reports of the awaited runs.
 	crowdedStreams = 256
 )
 

@@ -35,8 +35,9 @@ func TestWaitHoldsNoStreamOfACrowdedListener(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			cfg := &Config{Engine: oneEndedRun{}}
 			cfg.withUpgrade(nil)
+			holdSlot := func() (any, error) { return <-t.Context().Done(), nil }
 			for range tt.streams {
-				go cfg.upgrades.Do(t.Context(), func() (any, error) { return <-t.Context().Done(), nil })
+				go func() { _, _ = cfg.upgrades.Do(t.Context(), holdSlot) }()
 			}
 			synctest.Wait()
 
