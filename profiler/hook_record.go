@@ -60,7 +60,7 @@ func (s *Step) beginRecord(ctx context.Context, id string, payload []byte) (*rec
 		return nil, s.beginError(id, err)
 	}
 
-	r := &recording{profiler: p, id: id, workflow: s.name, number: lastDelivery.Add(1)}
+	r := &recording{profiler: p, id: id, workflow: s.name, number: call.NewNumber()}
 	answer, err := r.begin(ctx, s, payload)
 	if err != nil {
 		p.warnOfLostRecord(id, err)

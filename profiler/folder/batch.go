@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
@@ -13,12 +12,6 @@ import (
 
 // stopPoll is how often a batch checks whether a planned stop has begun.
 const stopPoll = 50 * time.Millisecond
-
-// firstBatchNumber keeps the numbers of batches apart from those that package profiler gives to the work of a program.
-const firstBatchNumber = 1 << 48
-
-// batchCount is how many batches the program has opened.
-var batchCount atomic.Uint64
 
 // batch has the claimed files that wait for their turn. A planned stop waits until they are back in the folder "in".
 // So it leaves at most one file in "work", and a successor of any release keeps the order.
@@ -74,7 +67,7 @@ func (w *worker) openBatch(ctx context.Context) (*batch, error) {
 		return nil, errNotMaster
 	}
 
-	b := &batch{caller: caller, number: firstBatchNumber + batchCount.Add(1), emptied: make(chan struct{})}
+	b := &batch{caller: caller, number: call.NewNumber(), emptied: make(chan struct{})}
 	if _, err := caller.Call(&call.Work{Number: b.number}); err != nil {
 		return nil, errNotMaster
 	}

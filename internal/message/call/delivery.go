@@ -2,11 +2,19 @@ package call
 
 import (
 	"encoding/json"
+	"sync/atomic"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
+
+// lastNumber is the latest result of NewNumber.
+var lastNumber atomic.Uint64
+
+// NewNumber returns a number for a delivery or a [Work]. It has to be unique on the program's connection to the
+// instance. All profilers and adapters of a program share that connection, so the counter is global.
+func NewNumber() uint64 { return lastNumber.Add(1) }
 
 // Begin reserves a message for the session, unless it has ended or is reserved.
 type Begin struct {
