@@ -93,7 +93,7 @@ const (
 	FlowCancel = FlowPrefix + "cancel"
 )
 
-// FlowUserAgent identifies the requests of a FlowClient.
+// FlowUserAgent identifies the requests of package flow in the releases up to 0.14.0.
 const FlowUserAgent = "interlok-ha-flow"
 
 // RemoveMemberBody names the member to remove.

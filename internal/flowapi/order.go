@@ -18,17 +18,6 @@ var errOrderedSchedule = errors.New("a schedule gives its runs no order key; " +
 // CheckOrderKey returns an error if a run cannot have this order key.
 func CheckOrderKey(key string) error { return checkText("the order key", key, MaxID) }
 
-// OrderedPositions returns the value of [OrderedHeader], or "" if no workflow expects an order key.
-func (w Work) OrderedPositions() string {
-	var positions []string
-	for i, f := range w.Workflows {
-		if f.Ordered {
-			positions = append(positions, strconv.Itoa(i))
-		}
-	}
-	return strings.Join(positions, ",")
-}
-
 // MarkOrdered sets Ordered in the workflows that a value of [OrderedHeader] lists.
 func (w Work) MarkOrdered(positions string) error {
 	if positions == "" {

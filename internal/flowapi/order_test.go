@@ -6,31 +6,20 @@ import (
 )
 
 func TestOrderedHeader(t *testing.T) {
-	for header, want := range map[string]string{"": "", "1": "1", "2, 0": "0,2"} {
+	for header, want := range map[string][]Workflow{
+		"":     {{}, {}, {}},
+		"1":    {{}, {Ordered: true}, {}},
+		"2, 0": {{Ordered: true}, {}, {Ordered: true}},
+	} {
 		work := Work{Workflows: make([]Workflow, 3)}
-		if err := work.MarkOrdered(header); err != nil || work.OrderedPositions() != want {
-			t.Errorf("the header %q marks %q (%v), want %q", header, work.OrderedPositions(), err, want)
+		if err := work.MarkOrdered(header); err != nil || !slices.Equal(work.Workflows, want) {
+			t.Errorf("the header %q gives %+v (%v), want %+v", header, work.Workflows, err, want)
 		}
 	}
 
-	for _, header := range []string{"3", "-1", "board", "0,"} {
+	for _, header := range []string{"3", "-1", "board", "0,", "1,99999999999999999999"} {
 		if err := (Work{Workflows: make([]Workflow, 3)}).MarkOrdered(header); err == nil {
 			t.Errorf("the header %q is accepted, want an error", header)
 		}
 	}
-}
-
-func FuzzOrderedHeader(f *testing.F) {
-	f.Add("0,2")
-	f.Add("1,99999999999999999999")
-	f.Fuzz(func(t *testing.T, header string) {
-		sent := Work{Workflows: make([]Workflow, 3)}
-		received := Work{Workflows: make([]Workflow, 3)}
-		_ = sent.MarkOrdered(header) // Whatever it has marked has to survive the next request.
-
-		err := received.MarkOrdered(sent.OrderedPositions())
-		if err != nil || !slices.Equal(received.Workflows, sent.Workflows) {
-			t.Errorf("%q arrives as %q (%v)", sent.OrderedPositions(), received.OrderedPositions(), err)
-		}
-	})
 }

@@ -178,16 +178,23 @@ func (c *Client) do(ctx context.Context, method, path string, body any, read fun
 			return fmt.Errorf("cannot build the request: %w", err)
 		}
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
+
 	req, err := http.NewRequestWithContext(ctx, method, "http://instance"+path, bytes.NewReader(b))
 	if err != nil {
 		return fmt.Errorf("cannot build the request: %w", err)
 	}
 	req.Header.Set("Content-Type", kind)
+	return c.send(req, read)
+}
+
+// send is like do for a request that is complete.
+func (c *Client) send(req *http.Request, read func(io.Reader) error) error {
+	ctx, cancel := context.WithCancelCause(req.Context())
+	defer cancel(nil)
+
 	waiting, answered := context.WithCancel(ctx)
 	go c.watch(waiting, cancel)
-	resp, err := sendAnnounced(c.greeting, c.http, req)
+	resp, err := sendAnnounced(c.greeting, c.http, req.WithContext(ctx))
 	answered()
 	if refusal := versionRefusal(err); refusal != nil {
 		return refusal
@@ -203,7 +210,7 @@ func (c *Client) do(ctx context.Context, method, path string, body any, read fun
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&p); err != nil || p.Detail == "" {
 		return &admin.Error{
 			Kind:   admin.KindInternal,
-			Detail: fmt.Sprintf("the instance answered %s to %s", resp.Status, path),
+			Detail: fmt.Sprintf("the instance answered %s to %s", resp.Status, req.URL.RequestURI()),
 			Err:    err,
 		}
 	}

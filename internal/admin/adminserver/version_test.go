@@ -65,15 +65,12 @@ func (o *otherRelease) requested() []string {
 // callsTo returns two calls of the command line, each by its path.
 func callsTo(t *testing.T, h http.Handler) map[string]func() error {
 	client := clientOf(t, h)
-	engine := client.Flow()
-	t.Cleanup(engine.CloseIdleConnections)
-
 	return map[string]func() error{
 		"/v1/resume": func() error {
 			_, err := client.Resume(t.Context())
 			return err
 		},
-		admin.FlowStart: func() error { return engine.Start(t.Context(), flowapi.Run{Workflow: "w", ID: "1"}) },
+		admin.FlowStart: func() error { return client.StartRun(t.Context(), flowapi.Run{Workflow: "w", ID: "1"}) },
 	}
 }
 

@@ -47,12 +47,24 @@ func (w *Writer) Write(ctx context.Context, head, body []byte, isAlone bool) err
 			return err
 		}
 	}
+	w.queue(head, body, isAlone)
+	return nil
+}
 
+// Abandon queues the line that abandons a call. It never waits, because each call has at most one such line.
+func (w *Writer) Abandon(tag uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.queue(head(tag, string(Abandon)), nil, false)
+}
+
+// queue adds a line, and makes sure that it is written. The caller holds mu, which isAlone may release meanwhile.
+func (w *Writer) queue(head, body []byte, isAlone bool) {
 	w.queued = append(w.queued, head...)
 	w.queued = append(w.queued, body...)
 	w.queued = append(w.queued, '\n')
 	if w.isWriting {
-		return nil
+		return
 	}
 
 	w.isWriting = true
@@ -62,7 +74,6 @@ func (w *Writer) Write(ctx context.Context, head, body []byte, isAlone bool) err
 	if w.isWriting {
 		go w.writeAll()
 	}
-	return nil
 }
 
 // Flush returns when all lines have been written, or the connection has failed.

@@ -171,7 +171,7 @@ func (s *session) admit(c *openCall, timeout time.Duration) error {
 		return s.ctx.Err()
 	case s.open[c.tag] != nil:
 		return admin.Usage(fmt.Sprintf("an open call has the tag %d", c.tag), "")
-	case *held > maxHeldBytes:
+	case *held >= maxHeldBytes:
 		return &admin.Error{Kind: admin.KindBusy, Detail: "too many calls of this program are waiting"}
 	}
 
