@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 )
 
 // deliveriesOwner is a [Steps] that also accepts deliveries over HTTP.
@@ -80,9 +81,9 @@ func (a *api) deliver(w http.ResponseWriter, r *http.Request) (any, error) {
 		return nil, stream.serve(r.Context(), w)
 	}
 
-	body, err := readAll(w, r, maxStepsBody)
+	body, err := apihttp.ReadAll(w, r, maxStepsBody)
 	if err == nil {
-		err = readQuery(r, new(flag.FlagSet))
+		err = apihttp.ReadQuery(r, new(flag.FlagSet))
 	}
 	if err != nil {
 		if r.URL.Path == admin.DeliveriesEffect {
@@ -103,7 +104,7 @@ func decodeDelivery(body []byte, request any) error {
 
 	detail := "the body is not the JSON expected here: " + strings.TrimPrefix(err.Error(), "json: ")
 	if errors.Is(err, json.ErrUnknownName) {
-		return unsupported(detail, "")
+		return apihttp.Unsupported(detail, "")
 	}
 	return admin.Usage(detail, "")
 }

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 )
 
@@ -109,7 +110,7 @@ func (s *deliveryStream) answer(line []byte) []byte {
 	encoded, err := s.carryOut(admin.DeliveriesPrefix+string(route), body)
 	status := http.StatusOK
 	if err != nil {
-		problem := problemOf(err)
+		problem := apihttp.ProblemOf(err)
 		status = problem.Status
 		encoded, _ = json.Marshal(problem) // A Problem contains only text and numbers.
 	}

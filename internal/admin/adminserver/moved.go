@@ -2,10 +2,5 @@ package adminserver
 
 import "github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 
-// The routes of deliveries and the stream of steps still call these functions by their former names.
-var (
-	readAll     = apihttp.ReadAll
-	readQuery   = apihttp.ReadQuery
-	unsupported = apihttp.Unsupported
-	problemOf   = apihttp.ProblemOf
-)
+// The stream of steps still calls this function by its former name.
+var problemOf = apihttp.ProblemOf

@@ -1,5 +1,5 @@
 // Package flowline has the lines of the stream on which the libraries call the engine of durable workflows. Both the
-// instance and the Go library use it. PROTOCOL.md §12.8 describes the stream.
+// instance and the Go library use it. PROTOCOL.md §12.9 describes the stream.
 package flowline
 
 import (
