@@ -1,6 +1,7 @@
 package apihttp
 
 import (
+	"encoding/json/v2"
 	"errors"
 	"flag"
 	"fmt"
@@ -95,11 +96,13 @@ func Unsupported(detail, mend string) error {
 	return &admin.Error{Kind: admin.KindUsage, Detail: detail, Mend: mend, State: admin.StateUnsupported}
 }
 
-// BadBody returns the error for a body that a json.Decoder has rejected.
+// BadBody returns the error for a body that package json has rejected.
 func BadBody(err error) error {
 	why := strings.TrimPrefix(err.Error(), "json: ")
 	detail := "the body is not the JSON expected here: " + why
-	if strings.HasPrefix(why, "unknown field") { // Package json has no type for this error.
+
+	// Version 1 of package json has no type for this error.
+	if errors.Is(err, json.ErrUnknownName) || strings.HasPrefix(why, "unknown field") {
 		return Unsupported(detail, "")
 	}
 	return admin.Usage(detail, "")

@@ -51,6 +51,17 @@ var encoding = json.JoinOptions(legacy.DefaultOptionsV1(), jsontext.EscapeForHTM
 // Encode returns the JSON of a call or an answer, which has no line feed.
 func Encode(body any) ([]byte, error) { return json.Marshal(body, encoding) }
 
+// decoding reads the JSON once. With the errors of package encoding/json, it would first be checked in a further pass.
+var decoding = json.JoinOptions(legacy.DefaultOptionsV1(), legacy.ReportErrorsWithLegacySemantics(false))
+
+// DecodeAnswer decodes the JSON of an answer. It ignores unknown fields, which a later release may send.
+func DecodeAnswer(text []byte, answer any) error { return json.Unmarshal(text, answer, decoding) }
+
+// DecodeCall decodes the JSON of a call. An unknown field is an error.
+func DecodeCall(text []byte, body any) error {
+	return json.Unmarshal(text, body, decoding, json.RejectUnknownMembers(true))
+}
+
 // CallHead returns the part of a call's line before its JSON. A timeout of 0 sets no limit.
 func CallHead(tag uint64, op Op, timeout time.Duration) []byte {
 	b := head(tag, string(op))

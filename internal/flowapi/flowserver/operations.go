@@ -4,10 +4,8 @@
 package flowserver
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"time"
 	"unicode/utf8"
 
@@ -68,16 +66,11 @@ var ErrNoWorkflows = &admin.Error{Kind: admin.KindUnknown, Detail: "this instanc
 
 // decode decodes the body of a call.
 func decode[T any](c call) (body T, _ error) {
-	dec := json.NewDecoder(bytes.NewReader(c.body))
-	dec.DisallowUnknownFields()
-	if err := dec.Decode(&body); err != nil {
-		return body, apihttp.BadBody(err)
+	if !utf8.Valid(c.body) {
+		return body, admin.Usage("the body is not the JSON expected here: it must be in UTF-8", "")
 	}
-
-	// The decoder has checked the syntax up to the end of the first value.
-	rest := bytes.TrimLeft(c.body[dec.InputOffset():], " \t\r\n")
-	if len(rest) > 0 || !utf8.Valid(c.body) {
-		return body, admin.Usage("the body is not the JSON expected here: it must be one object, in UTF-8", "")
+	if err := flowline.DecodeCall(c.body, &body); err != nil {
+		return body, apihttp.BadBody(err)
 	}
 	return body, nil
 }
