@@ -111,12 +111,12 @@ func TestLibrarySendsNoWorkToAnInstanceOfTheLastRelease(t *testing.T) {
 
 func TestClientsGreetAnAcceptedInstanceOnce(t *testing.T) {
 	for _, instance := range []*otherRelease{{level: strconv.Itoa(release.OldestLevel)}, {level: "99"}} {
-		var want []string
+		want := []string{stream.GreetingPath}
 		for path, call := range callsTo(t, instance) {
 			if err := errors.Join(call(), call()); err != nil {
 				t.Errorf("level %q, %s: %v", instance.level, path, err)
 			}
-			want = append(want, stream.GreetingPath, path, path)
+			want = append(want, path, path)
 		}
 
 		if got := instance.requested(); !slices.Equal(got, want) {
