@@ -120,7 +120,9 @@ func (a *api) routes() []route {
 		{"POST", "/v1/switchover", a.switchover},
 		{"POST", admin.CancelHandoverPath, operationHandler(a, a.cancelSwitchover)},
 		{"POST", "/v1/drain", a.drain},
-		{"POST", "/v1/resume", operationHandler(a, func(ctx context.Context, _ struct{}) (any, error) { return a.respond(a.Node.Resume(ctx)) })},
+		{"POST", "/v1/resume", operationHandler(a, func(ctx context.Context, _ struct{}) (any, error) {
+			return a.respond(a.Node.Resume(ctx))
+		})},
 		{"POST", "/v1/promote", operationHandler(a, func(ctx context.Context, b admin.PromoteBody) (any, error) {
 			return a.respond(a.Node.Promote(ctx, b.Force))
 		})},
