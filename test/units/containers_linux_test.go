@@ -37,6 +37,7 @@ w! /sys/fs/cgroup/orders.slice/cgroup.max.descendants - - - - 0
 // TestCompose: the containers of a Compose project that Docker always restarts are ended with
 // the instance, and Docker cannot start them again.
 func TestCompose(t *testing.T) {
+	t.Parallel()
 	for _, tool := range []string{"dockerd", "docker-compose"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skipf("no %s here (Debian: docker.io, docker-compose)", tool)

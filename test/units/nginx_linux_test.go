@@ -16,6 +16,7 @@ import (
 // TestNginx takes Debian's nginx.service, which is enabled and runs on both machines, and a
 // floating address. The third machine asks for the page there, before and after each fault.
 func TestNginx(t *testing.T) {
+	t.Parallel()
 	if _, err := exec.LookPath("nginx"); err != nil {
 		t.Skip("no nginx here (Debian: nginx-light)")
 	}

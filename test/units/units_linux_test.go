@@ -221,6 +221,7 @@ var kinds = []struct{ name, unit string }{
 // TestSetup: unit setup changes nothing the second time, prepares all that a target and a socket
 // start, and unit remove takes all of it back.
 func TestSetup(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	m := c.Machines[0]
 	m.Write("/etc/systemd/system/app.target", "[Unit]\nWants=one.service two.socket\n")
@@ -272,6 +273,7 @@ func TestSetup(t *testing.T) {
 // TestOddUnits runs, on one machine, a unit that is named by an alias and stays active when its processes are
 // killed, as those made from init scripts do. Before that it tries what would take the machine down.
 func TestOddUnits(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	m := c.Machines[0]
 	m.Write("/etc/systemd/system/app.service", "[Service]\nType=forking\nGuessMainPID=no\nRemainAfterExit=yes\nExecStart=/bin/sh -c '/usr/bin/payload 100000 &'\n")
@@ -340,6 +342,7 @@ func TestOddUnits(t *testing.T) {
 // TestUnit has each fault happen to a master that runs a unit which systemd always restarts,
 // and which is enabled besides.
 func TestUnit(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, "failover.quorum=2")
 	c.each(func(m *machine.Machine) {
 		m.Do("cp", "/bin/sleep", "/usr/bin/payload")
