@@ -15,6 +15,7 @@ import (
 
 // Without a quorum, an unpublished message is to be repeated unless the new master has missed the end of the last term.
 func TestAdviceWithoutQuorum(t *testing.T) {
+	t.Parallel()
 	if isCommand() {
 		p := openProfiler(t)
 		_, _, _ = p.Workflow("orders").Begin(t.Context(), "left")

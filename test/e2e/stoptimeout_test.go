@@ -16,6 +16,7 @@ import (
 
 // A kill at the stop timeout is still shown after a restart of the instance, until it is acknowledged.
 func TestKillAtStopTimeoutIsShown(t *testing.T) {
+	t.Parallel()
 	const patience = 30 * time.Second
 	c := lab.New(t, "failover.workload.stop.timeout=100", "failover.delay=100", "failover.retries=20")
 	ready := filepath.Join(c.Dir, "ready")
