@@ -1,6 +1,6 @@
 # Steps that run only at night, because they are long, or need the machine for themselves.
 
-# The simulators of the election. The step test runs them too, with fewer seeds.
+# The simulators of the election. The step simulators runs them too, with fewer seeds.
 step_sim() {
 	if night; then
 		go test -count=1 -v -timeout=10h ./election/internal/electiontest -seed="$FIRST_SEED" -hours=2000 -storehours=2000 \
@@ -15,7 +15,7 @@ step_sim() {
 	fi
 }
 
-# Random schedules of the cache, and random programs of hooks. The step test runs fewer of both.
+# Random schedules of the cache, and random programs of hooks. The steps simulators and test run fewer.
 step_cachemodel() {
 	go test -count=1 -timeout=6h ./internal/cachetest -run 'TestModel$' \
 		-schedules="$(day_night 150 100000)" -seed="$FIRST_SEED"

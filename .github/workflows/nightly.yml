@@ -19,6 +19,7 @@ jobs:
           - model
           - fuzz
           - race
+          - simulators
           - test busy
           - cachemodel
           - hooksmodel runsmodel
