@@ -98,6 +98,7 @@ func TestDrainInMaintenance(t *testing.T) {
 
 // Who may not be promoted is told what is missing, and in maintenance at once.
 func TestPromoteWithoutVotes(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.start("a", idle, "failover.quorum=2", "failover.voters=a;b", "failover.delay=50", "failover.workload.stop.timeout=100")
 	a := adminclient.New(c.dir + "/a.sock")
