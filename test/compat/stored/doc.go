@@ -19,6 +19,9 @@
 // adapter with the jar. They have no listing.
 // The two recordings from before 0.1.0 are named by their commits.
 //
+// Some formats expire, need a broker, or arise only from a rare accident. A test of their own package then has their
+// bytes as a literal, which must never change. Examples are the pages of the profile, and the fingerprints of NATS.
+//
 // Run the tests with
 //
 //	SYSTEM_TESTS=1 go test ./test/compat/stored

@@ -32,6 +32,7 @@ func finishWork(c *cluster, master string, r recording) {
 
 	after := awaitEnds(c, master, before)
 	expectCalls(c, r)
+	expectContent(c, master, r)
 
 	// The recorded loose ends stay, and finishing the work adds none.
 	want := slices.DeleteFunc(r.of("loose-end"), func(name string) bool { return strings.Contains(name, "/retried") })

@@ -3,10 +3,12 @@
 package stored
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -55,16 +57,19 @@ func without(facts, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(facts), func(fact string) bool { return slices.Contains(others, fact) })
 }
 
+// client returns a client for the socket of the named instance.
+func (c *cluster) client(name string) *http.Client {
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", c.Socket(name))
+	}
+	return &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, Timeout: patience}
+}
+
 // get decodes an instance's answer. It uses neither the client nor the types of package admin, because the same code
 // has to list each release. It returns false if the instance lacks the route.
 func (c *cluster) get(name, path string, answer any) bool {
 	c.t.Helper()
-	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", c.Socket(name))
-	}
-	client := http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, Timeout: patience}
-
-	response, err := client.Get("http://instance" + path)
+	response, err := c.client(name).Get("http://instance" + path)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -117,7 +122,7 @@ func (c *cluster) messages(name, query string) []message {
 // These are the kinds of the facts that [cluster.listData] returns.
 var (
 	entryKinds   = []string{"entry", "published", "diverged"}
-	messageKinds = []string{"message", "error", "parent", "order-key", "parts", "effect", "event"}
+	messageKinds = []string{"message", "error", "parent", "order-key", "parts", "effect", "event", "label", "took"}
 )
 
 // listData lists what an instance has in its caches.
@@ -163,6 +168,11 @@ func (c *cluster) listMessage(name string, m message) (l listing) {
 			Type, Step string
 			Value      json.RawMessage
 		}
+		Labels map[string]string
+		Story  []struct {
+			Step, Label string
+			TookUs      int64
+		}
 	}
 	c.get(name, "/v1/messages/show?"+url.Values{"id": {m.ID}, "workflow": {m.Workflow}}.Encode(), &detail)
 
@@ -181,6 +191,15 @@ func (c *cluster) listMessage(name string, m message) (l listing) {
 	for _, e := range detail.Timeline {
 		if m.Run && e.Value != nil {
 			l.add("event %s %s %s %s", m.name(), e.Type, e.Step, abridged(e.Value))
+		}
+	}
+
+	for _, label := range slices.Sorted(maps.Keys(detail.Labels)) {
+		l.add("label %s %s=%s", m.name(), label, detail.Labels[label])
+	}
+	for _, e := range detail.Story {
+		if step := cmp.Or(e.Label, e.Step); step != "" && e.TookUs > 0 {
+			l.add("took %s %s %dµs", m.name(), step, e.TookUs)
 		}
 	}
 	return l

@@ -57,6 +57,7 @@ var (
 		"quotes/open-quote", "labels/retried-label", "crates/retried-crate", "notices/done-late-notice",
 		"sales/done", "sales/open", "sales/open-café", "rebates/retried", "reminders/sleeping", "catalogues/open",
 		"baskets/open", "bundles/open", "invoices/open", "invoices/misfit", "queue/open-1", "queue/open-2",
+		"hampers/done-hamper", "hampers/open-hamper",
 	}
 	pythonWork = []string{"py_sales/done", "py_sales/open", "py_baskets/open", "py_bundles/open", "py_late/open"}
 )
@@ -100,6 +101,7 @@ func recordVoters(t *testing.T) {
 
 	c.putEntries("a")
 	c.reportMessages("a")
+	c.deliverContent("a")
 	c.beginWork("a")
 
 	c.do("a", "backup", filepath.Join(c.Dir, "backup"))
