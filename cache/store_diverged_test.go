@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"reflect"
 	"strconv"
 	"testing"
 
@@ -414,5 +415,26 @@ func TestDivergedMessageBelongsToTheAlternateKeyIfAMapEntryHasItsID(t *testing.T
 				t.Errorf("key of the diverged value %q = %q, want %q", value, got, want)
 			}
 		})
+	}
+}
+
+// Releases have stored these numbers, so they must never change.
+func TestStoredFlagsOfASettledChange(t *testing.T) {
+	for flag, want := range map[byte]*divergedEntry{
+		16:  {isUnacknowledged: true},
+		64:  {isLost: true},
+		128: {isDoubtful: true},
+	} {
+		stored := make([]byte, divergedHeaderSize)
+		stored[divergedHeaderSize-1] = flag
+		want.value = []byte{}
+
+		if got := want.record(0).Value; string(got) != string(stored) {
+			t.Errorf("%+v is stored as %q, want %q", want, got, stored)
+		}
+		got, err := parseDiverged("", &oplog.Record{Op: oplog.OpDiverged, Value: stored})
+		if err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("the flag %d is read as %+v, %v, want %+v", flag, got, err, want)
+		}
 	}
 }

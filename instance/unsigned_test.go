@@ -1,6 +1,9 @@
 package instance
 
 import (
+	"os"
+	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/election"
@@ -31,5 +34,17 @@ func TestOnlyAStartingInstanceGivesWayToAnUnsignedMasterThatItHasMet(t *testing.
 		if (err != nil) != tt.wantExit {
 			t.Errorf("%s: error = %v, want one = %v", name, err, tt.wantExit)
 		}
+	}
+}
+
+// Releases have stored such a file, so it has to stay readable.
+func TestStoredPeersAreRead(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "peers"), []byte("a\nshop-2\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	if got, want := openFormerPeers(dir).atStart, []string{"a", "shop-2"}; !slices.Equal(got, want) {
+		t.Errorf("the former peers are %q, want %q", got, want)
 	}
 }

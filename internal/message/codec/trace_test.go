@@ -70,7 +70,7 @@ func TestMarkOfDroppedLabelsTakesOneByteAndOutlastsAWrite(t *testing.T) {
 	r := tracedRecord()
 	marked := stripped(r)
 	r.Trace.Labels = nil
-	if want := append(stripped(r), labelsDroppedTag); string(marked) != string(want) {
+	if want := append(stripped(r), "\x0c"...); string(marked) != string(want) {
 		t.Errorf("a message without its labels is %q, want %q", marked, want)
 	}
 
