@@ -7,7 +7,11 @@
 // [Store] is the interface for a database. The packages etcd, mysql and postgres implement it.
 package witness
 
-import "context"
+import (
+	"context"
+
+	"github.com/interlok-ha/interlok-ha/internal/register"
+)
 
 // Store is a database that keeps one value, which all instances share. Read and Swap both return the state of
 // the database after the call, or an error if ctx ends first. If Swap returns an error, the outcome is
@@ -25,20 +29,7 @@ type Store interface {
 	Close() error
 }
 
-// State is what a Store contains.
-type State struct {
-	Value string // the stored value; "" if nothing was ever written
-	// Life is an id that changes whenever the database may have lost writes that it had acknowledged.
-	// This happens after a restore, or when a replica took over.
-	Life string
-	// Keeps is true if every write makes the database grow, because it retains old values, as etcd does. The
-	// master then writes as rarely as it can.
-	Keeps bool
-	// Server names the server, or the group of servers that decide together. It stays the same across restarts. The
-	// register remembers it, and a copy of the register on another server has no vote. It is empty if the database
-	// itself ensures that replicas accept no writes.
-	Server string
-	// Origin is set if Value may be a copy although Server does not show it, because two servers can have the same id.
-	// It names the place where Value was written. Such a register has no vote, like any other copy.
-	Origin string
-}
+// State is what a Store contains. Its field Value is the stored value, and is "" if nothing was ever written. Its field
+// Life changes whenever the database may have lost writes that it had acknowledged. The aliased type describes the
+// other fields, with which a driver reveals copies and a database that grows with each write.
+type State = register.State

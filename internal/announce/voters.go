@@ -6,6 +6,9 @@ import (
 	"slices"
 )
 
+// MaxEpoch is the greatest valid epoch.
+const MaxEpoch = 1<<63 - 1
+
 // MaxSeats is the greatest number of voters in the list Voters.
 const MaxSeats = 15
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/register"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 
@@ -39,7 +40,7 @@ func TestCopy(t *testing.T) {
 
 	a.at = copied
 	a.reigns(3, 5)
-	if r := parse(copied.Value); a.v.Err() != nil || r.ID == parse(original.Value).ID || r.Epoch <= lostEpochs {
+	if r := register.Parse(copied.Value); a.v.Err() != nil || r.ID == register.Parse(original.Value).ID || r.Epoch <= register.LostEpochs {
 		t.Fatalf("the master has made %s of the copy: %v", copied.Value, a.v.Err())
 	}
 	b.at, b.voters = original, a.voters
@@ -53,9 +54,9 @@ func TestCopy(t *testing.T) {
 func TestInitOnCopy(t *testing.T) {
 	store := &copyStore{witness.State{Value: `{"id":"old","epoch":2,"life":"1","server":"one"}`, Server: "two",
 		Life: "2"}}
-	id, err := Init(t.Context(), store)
+	id, err := register.Init(t.Context(), store)
 	st := store.State
-	if err != nil || id == "old" || Home(st) != "two" || HomeLife(st) != "2" || parse(st.Value).Epoch <= lostEpochs {
+	if err != nil || id == "old" || register.Home(st) != "two" || register.HomeLife(st) != "2" || register.Parse(st.Value).Epoch <= register.LostEpochs {
 		t.Errorf("the register is %s: %v", st.Value, err)
 	}
 }
@@ -63,8 +64,8 @@ func TestInitOnCopy(t *testing.T) {
 // TestForcedMasterGetsNewRegister: where the database decides alone, the instances learn of a forced master only from
 // the register. So a claim, which cannot win with the new register, must not occupy it.
 func TestForcedMasterGetsNewRegister(t *testing.T) {
-	old := listing(&witness.State{Value: New("old", witness.State{})}, 1)
-	at := &witness.State{Value: New("new", witness.State{})}
+	old := listing(&witness.State{Value: register.New("old", witness.State{})}, 1)
+	at := &witness.State{Value: register.New("new", witness.State{})}
 	a, b := newMachine(t, 'a', at, "old"), newMachine(t, 'b', at, "old")
 	a.v.cfg.Quorum, b.v.cfg.Quorum, a.voters, b.voters = 1, 1, old, old
 	for i := range 20 {
@@ -75,7 +76,7 @@ func TestForcedMasterGetsNewRegister(t *testing.T) {
 		}
 		b.passes(time.Second)
 	}
-	if parse(at.Value).Holder != b.id.String() {
+	if register.Parse(at.Value).Holder != b.id.String() {
 		t.Errorf("the register is %s", at.Value)
 	}
 }
@@ -83,12 +84,12 @@ func TestForcedMasterGetsNewRegister(t *testing.T) {
 // TestNewHostName: a server that only has a new host name needs no new register, and the advice says so.
 func TestNewHostName(t *testing.T) {
 	const advice = "start the other servers"
-	value := register{ID: "id", Server: "one"}.String()
+	value := register.Register{ID: "id", Server: "one"}.String()
 	for st, want := range map[witness.State]bool{
 		{Value: value, Server: "one", Origin: "the host c1"}: true,
 		{Value: value, Server: "two"}:                        false,
 	} {
-		if _, err := Look(t.Context(), &copyStore{st}); err == nil || strings.Contains(err.Error(), advice) != want {
+		if _, err := register.Look(t.Context(), &copyStore{st}); err == nil || strings.Contains(err.Error(), advice) != want {
 			t.Errorf("for %+v the error is %v", st, err)
 		}
 	}
@@ -111,7 +112,7 @@ func TestRegisterWithoutServer(t *testing.T) {
 	a := newMachine(t, 'a', at, "old")
 	a.voters = listing(at, 2)
 	a.reigns(3, 10)
-	if a.v.Err() != nil || parse(at.Value).ID != "old" || Home(*at) != "one" {
+	if a.v.Err() != nil || register.Parse(at.Value).ID != "old" || register.Home(*at) != "one" {
 		t.Errorf("the register is %s: %v", at.Value, a.v.Err())
 	}
 }

@@ -1,6 +1,10 @@
 package dbvote
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/interlok-ha/interlok-ha/internal/register"
+)
 
 // A database forgets writes when an asynchronous replica takes over, or when a backup is restored. An instance notices
 // that if it has read the register before, and now reads an older one. See PROTOCOL.md §6.8.
@@ -21,8 +25,8 @@ func (v *Voter) Forgetting() Forgetting { return v.history.Forgetting }
 // registerHistory is what a Voter remembers of the register, to notice that the database forgets writes.
 type registerHistory struct {
 	Forgetting
-	last         register // the register at the last answer
-	formerHolder register // the latest register that named another holder of the vote than last does
+	last         register.Register // the register at the last answer
+	formerHolder register.Register // the latest register that named another holder of the vote than last does
 	// hasForgottenLoan is true if the database has forgotten that another master commits cache records alone, with the
 	// witness's vote, and no master has written that again.
 	hasForgottenLoan bool
@@ -30,12 +34,12 @@ type registerHistory struct {
 
 // note compares the register r with the previous one, and counts it if the database has forgotten writes. self is this
 // instance's id, and s its latest heartbeat.
-func (m *registerHistory) note(r register, self string, s *sentHeartbeat) {
+func (m *registerHistory) note(r register.Register, self string, s *sentHeartbeat) {
 	renewed := r.Holder == m.last.Holder && r.Packet > m.last.Packet
 	switch {
 	case m.wentBack(r):
 		m.Times++
-		lentToAnother := m.last.Sole != nil && m.last.borrower() != s.machine
+		lentToAnother := m.last.Sole != nil && m.last.Borrower() != s.machine
 		forgotLoan := lentToAnother && !bytes.Equal(r.Sole, m.last.Sole)
 		// forgotLoan means that the database no longer names another master that has committed cache records alone.
 		// This instance could then be elected without those records. If the whole register is gone (r.ID is empty),
@@ -43,7 +47,7 @@ func (m *registerHistory) note(r register, self string, s *sentHeartbeat) {
 		if forgotLoan && r.ID != "" {
 			m.hasForgottenLoan = true
 		}
-		m.formerHolder = register{}
+		m.formerHolder = register.Register{}
 	case r.Holder != m.last.Holder:
 		m.formerHolder = m.last
 	case renewed && r.Term > 0 && r.Holder != self: // a live master writes again that it has borrowed the vote
@@ -60,7 +64,7 @@ func (m *registerHistory) note(r register, self string, s *sentHeartbeat) {
 }
 
 // wentBack reports whether r was written before the last register. Epochs and a holder's packet numbers only grow.
-func (m *registerHistory) wentBack(r register) bool {
+func (m *registerHistory) wentBack(r register.Register) bool {
 	switch {
 	case r.ID != m.last.ID:
 		// A missing register means that the database has lost it. One with another id is simply new.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/register"
 )
 
 func TestForgottenWritesAreNoticed(t *testing.T) {
@@ -60,24 +61,24 @@ func TestForgottenWritesAreNoticed(t *testing.T) {
 }
 
 func TestRegisterThatWentBack(t *testing.T) {
-	held := func(holder string, packet, epoch uint64) register {
-		return register{ID: "x", Holder: holder, Packet: packet, Epoch: epoch}
+	held := func(holder string, packet, epoch uint64) register.Register {
+		return register.Register{ID: "x", Holder: holder, Packet: packet, Epoch: epoch}
 	}
 	for name, tt := range map[string]struct {
-		next register
+		next register.Register
 		want int
 	}{
 		"the same":                {held("b", 5, 2), 0},
 		"renewed":                 {held("b", 6, 2), 0},
 		"the former holder again": {held("a", 10, 2), 0},
-		"a new register":          {register{ID: "y"}, 0},
+		"a new register":          {register.Register{ID: "y"}, 0},
 		"an earlier renewal":      {held("b", 4, 2), 1},
 		"an earlier epoch":        {held("c", 50, 1), 1},
 		"an earlier holder":       {held("a", 9, 2), 1},
-		"no register":             {register{}, 1},
+		"no register":             {register.Register{}, 1},
 	} {
 		var m registerHistory
-		for _, r := range []register{{}, held("a", 9, 2), held("b", 5, 2), tt.next, tt.next} {
+		for _, r := range []register.Register{{}, held("a", 9, 2), held("b", 5, 2), tt.next, tt.next} {
 			m.note(r, "self", &sentHeartbeat{})
 		}
 		if m.Times != tt.want {
@@ -88,10 +89,10 @@ func TestRegisterThatWentBack(t *testing.T) {
 
 // A master that continues alone has all that it committed, also if the database forgets its loan.
 func TestOwnForgottenLoanIsNoLoss(t *testing.T) {
-	lent := register{ID: "x", Holder: "self", Packet: 2, Sole: []byte{1, 2, 3, 4, 5, 6}}
+	lent := register.Register{ID: "x", Holder: "self", Packet: 2, Sole: []byte{1, 2, 3, 4, 5, 6}}
 	var m registerHistory
-	for _, r := range []register{lent, {ID: "x", Holder: "self", Packet: 1}} {
-		m.note(r, "self", &sentHeartbeat{term: 1, machine: lent.borrower()})
+	for _, r := range []register.Register{lent, {ID: "x", Holder: "self", Packet: 1}} {
+		m.note(r, "self", &sentHeartbeat{term: 1, machine: lent.Borrower()})
 	}
 	if m.Forgetting != (Forgetting{Times: 1}) {
 		t.Errorf("the master has seen %+v", m.Forgetting)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/internal/register"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 
@@ -52,7 +53,7 @@ func TestLoan(t *testing.T) {
 		t.Errorf("after the return the witness says %+v", said.Copy)
 	}
 	a.renews(1, heartbeat.CopyReturn, b)
-	if r := parse(at.Value); r.Sole != nil || r.Quiet == 0 {
+	if r := register.Parse(at.Value); r.Sole != nil || r.Quiet == 0 {
 		t.Errorf("after the return the register is %s", at.Value)
 	}
 }
@@ -71,7 +72,7 @@ func TestLateReturn(t *testing.T) {
 
 	a.renews(1, heartbeat.CopyBorrow, b)
 	a.does(late)
-	if got := parse(at.Value).borrower(); got != a.self() {
+	if got := register.Parse(at.Value).Borrower(); got != a.self() {
 		t.Errorf("after the late write the borrower is %v, want %v", got, a.self())
 	}
 }

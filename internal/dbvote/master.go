@@ -15,7 +15,7 @@ func (v *Voter) Master() (id heartbeat.InstanceID, name string, epoch uint64) {
 	if !v.voteCounts() || r.Holder == v.self || !hasValidName {
 		return id, "", 0
 	}
-	_, _ = hex.Decode(id[:], []byte(r.Holder)) // parse has checked it
+	_, _ = hex.Decode(id[:], []byte(r.Holder)) // Parse has checked it
 	return id, r.Name, r.Term
 }
 

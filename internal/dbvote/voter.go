@@ -11,6 +11,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/internal/register"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 
@@ -43,7 +44,7 @@ type Voter struct {
 	seq  uint64
 
 	stored         witness.State // content of the database at its last answer
-	reg            register
+	reg            register.Register
 	readAt         time.Duration // time of the database's last answer
 	unchangedSince time.Duration // since when the content of the database is known to have stayed the same
 	// hasVote is true if this instance has the witness's vote: it wrote itself into the database, and no other instance
@@ -194,7 +195,7 @@ func (v *Voter) Next(now time.Duration) (c Call, at time.Duration) {
 			return c, now
 		}
 		if v.shouldShortenLease(now) {
-			return Call{Old: v.stored.Value, New: v.reg.withShortLease().String()}, now
+			return Call{Old: v.stored.Value, New: v.reg.WithShortLease().String()}, now
 		}
 		if now >= v.testWriteAt {
 			return v.testWrite(now), now
@@ -235,7 +236,7 @@ func (v *Voter) Answered(now time.Duration, c Call, st witness.State, err error)
 		v.writeErr = err
 		v.testWriteAt = now + max(testWriteInterval, v.down())
 		if err != nil {
-			err = writeError(err)
+			err = register.WriteError(err)
 			v.writeErr = err
 			v.testWriteAt = now
 		}
@@ -260,7 +261,7 @@ func (v *Voter) Answered(now time.Duration, c Call, st witness.State, err error)
 	}
 
 	v.update(now, st)
-	v.history.note(parse(st.Value), v.self, &v.sent)
+	v.history.note(register.Parse(st.Value), v.self, &v.sent)
 	v.claim.granted = v.claim.granted || v.hasVote
 	if c.packet > 0 && !got {
 		v.lastVoteRequest.packet = 0 // another instance wrote first, so this one requests the vote again
@@ -285,9 +286,9 @@ func (v *Voter) Register() string { return v.cfg.Register }
 // update stores the new content of the database, and decides whether this instance has the witness's
 // vote.
 func (v *Voter) update(now time.Duration, st witness.State) {
-	r := registerOf(st)
+	r := register.Of(st)
 	if !v.ruleOn(RuleIdentity) {
-		r = parse(st.Value)
+		r = register.Parse(st.Value)
 	}
 
 	// This answer continues the previous one (linked) only if that was recent, and the database cannot have lost writes

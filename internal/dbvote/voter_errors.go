@@ -1,27 +1,18 @@
 package dbvote
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/register"
 	"github.com/interlok-ha/interlok-ha/internal/schemes"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 var errNoAnswerYet = errors.New("the first requests to the database have not finished yet")
-
-// writeError adds to the error of a write that the database cannot be written, and the likely causes of a timeout.
-func writeError(err error) error {
-	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("writes to the database do not finish, perhaps because a backup locks the table, "+
-			"a synchronous replica is gone or the disk is full: %w", err)
-	}
-	return fmt.Errorf("the database cannot be written: %w", err)
-}
 
 // Err returns why the witness has no vote now, or [ErrMasterElsewhere], or nil.
 func (v *Voter) Err() error {
@@ -32,8 +23,8 @@ func (v *Voter) Err() error {
 		return v.writeErr
 	case v.voteCounts():
 		return v.checkMasterWrites()
-	case IsCopy(v.stored):
-		return errCopied(v.stored)
+	case register.IsCopy(v.stored):
+		return register.CopyError(v.stored)
 	case v.reg.ID == "":
 		return shell.Errorf("the database has %s", schemes.NoRegister)
 	}

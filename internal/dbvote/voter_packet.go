@@ -11,7 +11,7 @@ import (
 func (v *Voter) packet() *heartbeat.Packet {
 	v.seq++
 	s := &v.sent
-	seat := v.reg.seat()
+	seat := seatOf(v.reg)
 
 	p := &heartbeat.Packet{
 		Kind:     heartbeat.KindHeartbeat,
@@ -24,7 +24,7 @@ func (v *Voter) packet() *heartbeat.Packet {
 		Seq:      v.seq,
 		Mark:     seat.Mark,
 		Wish:     seat.Votes,
-		Voters:   v.reg.voters(),
+		Voters:   v.reg.VoterList(),
 		Promise:  heartbeat.Sighting{Epoch: v.highestVotedEpoch()},
 		Delay:    v.cfg.Delay,
 		Retries:  uint16(v.cfg.Retries),
@@ -40,7 +40,7 @@ func (v *Voter) packet() *heartbeat.Packet {
 	// The witness's vote does not count before the witness is in the list of voters.
 	p.Flags.Set(!v.voteCounts(), heartbeat.FlagEmbargo)
 	p.Copy.Flags = heartbeat.CopyCommits | heartbeat.CopyNone | heartbeat.CopyIntact
-	p.Copy.Sole = v.reg.borrower()
+	p.Copy.Sole = v.reg.Borrower()
 	p.MaxEpoch = v.reg.SoleEpoch
 
 	// The heartbeat refuses this instance's claim, gives it the vote, or reports that another master is alive.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/internal/register"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
@@ -26,9 +27,9 @@ type machine struct {
 	word   heartbeat.CopyFlags // what its packets say about a loan
 }
 
-func newMachine(t *testing.T, name byte, at *witness.State, register string) *machine {
+func newMachine(t *testing.T, name byte, at *witness.State, registerID string) *machine {
 	id := heartbeat.InstanceID{name}
-	return &machine{t: t, id: id, at: at, now: time.Hour, v: NewVoter(Config{Self: id, Delay: time.Second, Retries: 5, Quorum: 2, Register: register})}
+	return &machine{t: t, id: id, at: at, now: time.Hour, v: NewVoter(Config{Self: id, Delay: time.Second, Retries: 5, Quorum: 2, Register: registerID})}
 }
 
 // sends lets a packet leave that asks votes for an epoch, as a master or not.
@@ -123,7 +124,7 @@ func TestIntroduced(t *testing.T) {
 	}
 	*at = witness.State{Value: `{"id":"other"}`}
 	b.sends(2, false)
-	if b.passes(10 * time.Second); parse(at.Value).Holder != "" {
+	if b.passes(10 * time.Second); register.Parse(at.Value).Holder != "" {
 		t.Error("it asks a register that is no voter")
 	}
 }
@@ -142,7 +143,7 @@ func TestEmptyStore(t *testing.T) {
 // TestAnswersItsPacket: a vote counts from when the packet left that the store
 // was asked with, whatever was sent since.
 func TestAnswersItsPacket(t *testing.T) {
-	at := &witness.State{Value: New("x", witness.State{})}
+	at := &witness.State{Value: register.New("x", witness.State{})}
 	a := newMachine(t, 'a', at, "")
 	a.passes(6 * time.Second)
 	a.sends(1, false)
@@ -159,7 +160,7 @@ func TestAnswersItsPacket(t *testing.T) {
 // TestLateSwap: a swap that is done after its deadline gives no vote, and the
 // next one goes on from it.
 func TestLateSwap(t *testing.T) {
-	at := &witness.State{Value: New("x", witness.State{})}
+	at := &witness.State{Value: register.New("x", witness.State{})}
 	a := newMachine(t, 'a', at, "")
 	a.passes(6 * time.Second)
 	a.sends(1, false)
@@ -181,25 +182,25 @@ func TestLateSwap(t *testing.T) {
 // TestNewRegister: who may hold the vote keeps it for its time, also when the
 // register is made anew.
 func TestNewRegister(t *testing.T) {
-	at := &witness.State{Value: New("x", witness.State{})}
+	at := &witness.State{Value: register.New("x", witness.State{})}
 	a, b := newMachine(t, 'a', at, ""), newMachine(t, 'b', at, "")
 	a.passes(6 * time.Second)
 	a.sends(7, false)
 	a.asks()
 	b.passes(2 * time.Second)
-	at.Value = New("y", *at)
+	at.Value = register.New("y", *at)
 	b.sends(8, false)
-	if b.passes(5 * time.Second); parse(at.Value).Holder != "" {
+	if b.passes(5 * time.Second); register.Parse(at.Value).Holder != "" {
 		t.Fatalf("b has the vote after %v", b.now-time.Hour)
 	}
-	if b.passes(time.Second); parse(at.Value).Holder != b.id.String() || parse(at.Value).Epoch != 8 {
+	if b.passes(time.Second); register.Parse(at.Value).Holder != b.id.String() || register.Parse(at.Value).Epoch != 8 {
 		t.Errorf("b does not get the vote: %v", at.Value)
 	}
 }
 
 // TestBrokenStore: one that does not do what it says is an error, not a loop.
 func TestBrokenStore(t *testing.T) {
-	at := &witness.State{Value: New("x", witness.State{})}
+	at := &witness.State{Value: register.New("x", witness.State{})}
 	a := newMachine(t, 'a', at, "")
 	a.passes(6 * time.Second)
 	a.sends(1, false)
@@ -224,7 +225,7 @@ func (fixed) Close() error { return nil }
 // 1000 more after a restart of the store.
 func TestLook(t *testing.T) {
 	holder := heartbeat.InstanceID{1}.String()
-	text, err := Look(t.Context(), fixed{Value: register{ID: "x", Holder: holder, Term: 4, Epoch: 1003}.String()})
+	text, err := register.Look(t.Context(), fixed{Value: register.Register{ID: "x", Holder: holder, Term: 4, Epoch: 1003}.String()})
 	got := shell.Target{}.Sprint(text)
 	if want := "register x; instance " + holder + " had its vote last, under epoch 4"; err != nil || got != want {
 		t.Errorf("%q, %v, want %q", got, err, want)
@@ -232,14 +233,14 @@ func TestLook(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	f.Add(New("x", witness.State{Value: `{"id":"y","epoch":7}`, Life: "1"}))
+	f.Add(register.New("x", witness.State{Value: `{"id":"y","epoch":7}`, Life: "1"}))
 	f.Add(`{"id":"x","holder":"00","epoch":9223372036854775808}`)
 	f.Add(`{"id":"x","holder":"0123456789abcdef0123456789abcdef","packet":3,"reign":1,"epoch":1,"down_ms":5000,"seen":["",""]}`)
 	f.Fuzz(func(t *testing.T, value string) {
 		m := newMachine(t, 'a', &witness.State{Value: value}, "x")
 		m.sends(3, false, heartbeat.InstanceID{'b'})
 		m.passes(time.Second)
-		if r := parse(value); r.Epoch > heartbeat.MaxEpoch || r.Holder != "" && len(r.Holder) != 32 {
+		if r := register.Parse(value); r.Epoch > heartbeat.MaxEpoch || r.Holder != "" && len(r.Holder) != 32 {
 			t.Errorf("%q is taken as %+v", value, r)
 		}
 	})
@@ -247,14 +248,14 @@ func FuzzParse(f *testing.F) {
 
 // keeping is a register that a has been the master of, in a store that keeps each value.
 func keeping(t *testing.T) (at *witness.State, a, b *machine) {
-	at = &witness.State{Value: New("x", witness.State{}), Keeps: true}
+	at = &witness.State{Value: register.New("x", witness.State{}), Keeps: true}
 	a, b = newMachine(t, 'a', at, ""), newMachine(t, 'b', at, "")
 	a.passes(6 * time.Second)
 	for range 3 {
 		a.sends(1, true, b.id)
 		a.passes(time.Second)
 	}
-	if parse(at.Value).Quiet == 0 {
+	if register.Parse(at.Value).Quiet == 0 {
 		t.Fatalf("the register is not quiet: %s", at.Value)
 	}
 	return at, a, b
@@ -290,11 +291,11 @@ func TestQuiet(t *testing.T) {
 	}
 	b.sends(2, false)
 	b.passes(5 * time.Second) // a second has passed already
-	if r := parse(at.Value); r.Holder != a.id.String() || r.Quiet != 0 {
+	if r := register.Parse(at.Value); r.Holder != a.id.String() || r.Quiet != 0 {
 		t.Errorf("6 s after the last heartbeat: %s", at.Value)
 	}
 	b.passes(time.Second)
-	if got := parse(at.Value).Holder; got != b.id.String() {
+	if got := register.Parse(at.Value).Holder; got != b.id.String() {
 		t.Errorf("7 s after it %s has the vote", got)
 	}
 }
@@ -312,7 +313,7 @@ func TestWoken(t *testing.T) {
 		}
 		a.passes(time.Second)
 	}
-	if got := parse(at.Value).Holder; got != a.id.String() {
+	if got := register.Parse(at.Value).Holder; got != a.id.String() {
 		t.Errorf("%s has the vote", got)
 	}
 }
@@ -344,7 +345,7 @@ func TestRefusedWake(t *testing.T) {
 // A master that renews by reading writes the register again before its long lease ends.
 func TestLongLeaseIsRenewedInTime(t *testing.T) {
 	at, a, b := keeping(t)
-	lease, was, same := time.Duration(parse(at.Value).DownMs)*time.Millisecond, at.Value, time.Duration(0)
+	lease, was, same := time.Duration(register.Parse(at.Value).DownMs)*time.Millisecond, at.Value, time.Duration(0)
 	if lease > time.Minute {
 		t.Fatalf("a quiet register has a lease of %v", lease)
 	}
@@ -364,7 +365,7 @@ func TestLongLeaseIsRenewedInTime(t *testing.T) {
 
 // TestReadOnly: a store that is read and not written has no vote until it is.
 func TestReadOnly(t *testing.T) {
-	at := &witness.State{Value: New("x", witness.State{})}
+	at := &witness.State{Value: register.New("x", witness.State{})}
 	a := newMachine(t, 'a', at, "")
 	a.sends(0, false)
 	if a.asks() == nil || a.v.Err() != nil {
@@ -420,7 +421,7 @@ func TestWhichTestWrite(t *testing.T) {
 			p.Votes = 0
 		}, true},
 	} {
-		at := &witness.State{Value: register{ID: "x", Ordered: true, Holder: master.String()}.String()}
+		at := &witness.State{Value: register.Register{ID: "x", Ordered: true, Holder: master.String()}.String()}
 		slave, sent := newMachine(t, 's', at, ""), voter
 		slave.asks()
 		tt.change(slave, &sent)
@@ -434,11 +435,11 @@ func TestWhichTestWrite(t *testing.T) {
 
 // TestOtherCluster: a register that others renew, whom nobody here hears, stays theirs.
 func TestOtherCluster(t *testing.T) {
-	at := &witness.State{Value: New("x", witness.State{})}
+	at := &witness.State{Value: register.New("x", witness.State{})}
 	a := newMachine(t, 'a', at, "")
 	a.v.Hears(a.now, heartbeat.InstanceID{'b'}, "orders-2")
 	a.passes(6 * time.Second)
-	at.Value = register{ID: "x", Holder: a.id.String()}.String() // as a master made it
+	at.Value = register.Register{ID: "x", Holder: a.id.String()}.String() // as a master made it
 	a = newMachine(t, 'a', at, "x")
 	a.v.Hears(a.now, heartbeat.InstanceID{'b'}, "orders-2")
 	c := newMachine(t, 'c', at, "")
@@ -448,7 +449,7 @@ func TestOtherCluster(t *testing.T) {
 		c.sends(1, true, heartbeat.InstanceID{'d'})
 		c.passes(time.Second)
 	}
-	if got := parse(at.Value); got.ID != "x" || got.Holder != a.id.String() {
+	if got := register.Parse(at.Value); got.ID != "x" || got.Holder != a.id.String() {
 		t.Errorf("the register is %s", at.Value)
 	}
 	if err := c.v.Err(); err == nil || !strings.Contains(err.Error(), "another cluster of this name") || !strings.Contains(err.Error(), "orders-2") {
@@ -459,7 +460,7 @@ func TestOtherCluster(t *testing.T) {
 // listing returns a list of voters that contains the present register.
 func listing(at *witness.State, epoch uint64) announce.Voters {
 	v := announce.Voters{Epoch: epoch, Quorum: 2}
-	v.Add(parse(at.Value).seat())
+	v.Add(seatOf(register.Parse(at.Value)))
 	return v
 }
 
@@ -510,7 +511,7 @@ func TestOtherClusterStaysQuiet(t *testing.T) {
 		a.reigns(1, 1)
 		c.reigns(7, 1)
 	}
-	if at.Value != was || parse(was).Quiet == 0 {
+	if at.Value != was || register.Parse(was).Quiet == 0 {
 		t.Errorf("the register is %s after %s", at.Value, was)
 	}
 }

@@ -1,12 +1,14 @@
 package dbvote
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/register"
 )
 
 // requestVote returns the request that gets or renews the witness's vote for the latest heartbeat, and records it as
@@ -26,7 +28,7 @@ func (v *Voter) requestVote(now time.Duration) (c Call, ok bool) {
 	// again. No earlier write can succeed, because each expects an earlier value.
 	hasLongLease := r.Quiet > 0 && r.Quiet == v.reg.Quiet
 	hasLatestWrite := v.stored.Value == v.lastVoteRequest.New
-	if hasLongLease && hasLatestWrite && now-v.wroteAt < r.lease()/2 {
+	if hasLongLease && hasLatestWrite && now-v.wroteAt < r.Lease()/2 {
 		v.lastVoteRequest.packet = v.sent.seq
 		return Call{packet: v.sent.seq}, true
 	}
@@ -38,7 +40,7 @@ func (v *Voter) requestVote(now time.Duration) (c Call, ok bool) {
 // takeoverWait returns how long the database record must stay unchanged before this instance may take the
 // witness's vote from another instance. This is the lease plus a margin for clock drift.
 func (v *Voter) takeoverWait() time.Duration {
-	down := max(v.down(), v.reg.lease())
+	down := max(v.down(), v.reg.Lease())
 	if !v.ruleOn(RuleWait) {
 		return down / 2
 	}
@@ -47,9 +49,9 @@ func (v *Voter) takeoverWait() time.Duration {
 
 // voteRegister returns the value to write to the database to acquire or renew the witness's vote. ok reports whether
 // this instance may write it now.
-func (v *Voter) voteRegister(now time.Duration) (r register, ok bool) {
+func (v *Voter) voteRegister(now time.Duration) (r register.Register, ok bool) {
 	s := &v.sent
-	r = register{
+	r = register.Register{
 		ID:        v.reg.ID,
 		Holder:    v.self,
 		Packet:    s.seq,
@@ -75,7 +77,7 @@ func (v *Voter) voteRegister(now time.Duration) (r register, ok bool) {
 		if !isMasterWithPeers || !mayWrite {
 			return r, false
 		}
-		if IsCopy(v.stored) && v.cfg.Quorum == 1 { // no other voter could admit a new register, so an operator has to
+		if register.IsCopy(v.stored) && v.cfg.Quorum == 1 { // no other voter could admit a new register, so an operator has to
 			return r, false
 		}
 
@@ -105,7 +107,7 @@ func (v *Voter) voteRegister(now time.Duration) (r register, ok bool) {
 		r.SoleEpoch = 0
 	}
 
-	known := r.voters()
+	known := r.VoterList()
 	if known.Older(&s.voters) {
 		r.Voters, _ = binary.Append(nil, binary.BigEndian, s.voters)
 	}
@@ -116,7 +118,7 @@ func (v *Voter) voteRegister(now time.Duration) (r register, ok bool) {
 	// Under a long lease a read renews the vote, so a changed loan or list of voters has to be stored first.
 	sameLoan := slices.Equal(r.Sole, v.reg.Sole) && r.SoleEpoch == v.reg.SoleEpoch
 	if sameLoan && !known.Older(&s.voters) && v.mayRenewByReading() {
-		r = r.withLongLease()
+		r = r.WithLongLease()
 	}
 	return r, s.asks > 0 && free && v.mayGrant()
 }
@@ -128,14 +130,14 @@ func (v *Voter) voteRegister(now time.Duration) (r register, ok bool) {
 // its first vote, within a lease, and while State.Life is unchanged. The limits are needed because a restored database
 // can name the former holder again while a third instance has the vote.
 func (v *Voter) holderHasEnded(now time.Duration) bool {
-	if v.reg.termEnded(v.sent.ended) {
+	if termEnded(v.reg, v.sent.ended) {
 		return true
 	}
 
 	c := &v.claim
 	awaitsVote := v.sent.term > 0 && !c.granted
 	isFresh := now-c.after < v.down() && c.life == v.stored.Life
-	return awaitsVote && isFresh && v.reg.termEnded(c.ended)
+	return awaitsVote && isFresh && termEnded(v.reg, c.ended)
 }
 
 // receivesFromHolder reports whether this instance receives heartbeats from the instance that has the
@@ -160,13 +162,13 @@ func (v *Voter) highestVotedEpoch() uint64 {
 	if !v.ruleOn(RuleLife) {
 		return v.reg.Epoch
 	}
-	return v.reg.highestVotedEpoch(v.stored.Life)
+	return v.reg.HighestVotedEpoch(v.stored.Life)
 }
 
 // listed reports whether the agreed list of voters contains this witness. The entry has a hash of an id in
 // the database, so a match shows that the instances use the same database.
 func (v *Voter) listed() bool {
-	_, sure := v.sent.voters.Find(v.reg.seat())
+	_, sure := v.sent.voters.Find(seatOf(v.reg))
 	return v.reg.ID != "" && sure
 }
 
@@ -177,4 +179,10 @@ func (v *Voter) voteCounts() bool {
 	usedBefore := v.sent.voters.Epoch == 0 && v.reg.ID == v.cfg.Register
 	isKnown := v.reg.ID != "" && (v.reg.Ordered || usedBefore)
 	return isKnown || v.listed() || !v.ruleOn(RuleIdentity)
+}
+
+// termEnded reports whether end, the announcement of a master's resignation or death, applies to the present
+// holder of the witness's vote. If so, another instance may get the vote before the lease expires.
+func termEnded(r register.Register, end heartbeat.Resignation) bool {
+	return r.Holder == end.Instance.String() && cmp.Or(r.Term, r.Epoch) <= end.Epoch
 }

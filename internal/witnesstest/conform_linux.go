@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/dbvote"
+	"github.com/interlok-ha/interlok-ha/internal/register"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 
@@ -104,7 +104,7 @@ func Open(t *testing.T, url, cluster string) witness.Store {
 func try(t *testing.T, store witness.Store, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
-	_, err := dbvote.Look(ctx, store)
+	_, err := register.Look(ctx, store)
 	return err
 }
 

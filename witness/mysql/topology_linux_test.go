@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/dbvote"
+	"github.com/interlok-ha/interlok-ha/internal/register"
 	"github.com/interlok-ha/interlok-ha/internal/witnesstest"
 	"github.com/interlok-ha/interlok-ha/test/system"
 	"github.com/interlok-ha/interlok-ha/witness"
@@ -26,7 +26,7 @@ func mustRead(t *testing.T, s *Store) witness.State {
 
 func mustInit(t *testing.T, s *Store) string {
 	t.Helper()
-	id, err := dbvote.Init(t.Context(), s)
+	id, err := register.Init(t.Context(), s)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func testReplica(t *testing.T, p product, primary *witnesstest.Server) {
 	promote := witnesstest.Advice(t, witnesstest.Await(t, open(t, "app", replica), "is a replica of 127.0.0.1"))
 	id := mustInit(t, open(t, "app", replica, primary))
 	original := mustRead(t, open(t, "app", primary))
-	if dbvote.Home(original) != original.Server || original.Server == "" {
+	if register.Home(original) != original.Server || original.Server == "" {
 		t.Fatalf("the primary has %+v", original)
 	}
 	primary.Ctl("CREATE DATABASE replicated")
@@ -79,7 +79,7 @@ func testReplica(t *testing.T, p product, primary *witnesstest.Server) {
 	if st := mustRead(t, open(t, "plain", replica, primary)); st != original {
 		t.Errorf("without the right it reads %+v, want %+v", st, original)
 	}
-	if st, err := open(t, "plain", replica).Read(t.Context()); err == nil && !dbvote.IsCopy(st) {
+	if st, err := open(t, "plain", replica).Read(t.Context()); err == nil && !register.IsCopy(st) {
 		t.Errorf("without the right it takes the replica's %+v for the original", st)
 	}
 
@@ -91,20 +91,20 @@ func testReplica(t *testing.T, p product, primary *witnesstest.Server) {
 	primary.Ctl(fmt.Sprintf(elsewhere, "twin/1"))
 	_ = witnesstest.Await(t, early, "written on the host twin")
 	for _, s := range []*Store{open(t, "app", primary), open(t, "plain", primary, replica)} {
-		if st := mustRead(t, s); dbvote.IsCopy(st) {
+		if st := mustRead(t, s); register.IsCopy(st) {
 			t.Errorf("a new container has %+v", st)
 		}
 	}
 	if mariaDB {
 		t.Log("A table that was only rebuilt is no dump.")
 		primary.Ctl("DO SLEEP(1); OPTIMIZE TABLE orders.interlok_ha_witness") // the time of a table has whole seconds
-		if st := mustRead(t, open(t, "app", primary)); dbvote.IsCopy(st) {
+		if st := mustRead(t, open(t, "app", primary)); register.IsCopy(st) {
 			t.Errorf("an optimized table has %+v", st)
 		}
 		t.Log("A register from another host is a copy if a dump has created its table, even if the URL has one server.")
 		primary.Ctl("USE orders; RENAME TABLE interlok_ha_witness TO dump; " + Table + "; " +
 			"INSERT INTO interlok_ha_witness SELECT * FROM dump; DROP TABLE dump")
-		if st := mustRead(t, open(t, "app", primary)); !dbvote.IsCopy(st) {
+		if st := mustRead(t, open(t, "app", primary)); !register.IsCopy(st) {
 			t.Errorf("a loaded dump has %+v", st)
 		}
 	}
@@ -190,7 +190,7 @@ func testGalera(t *testing.T) {
 	light := member(1, witnesstest.FreeAddr(t), addr)
 	a, b := open(t, "app", light, heavy), open(t, "app", heavy)
 	mustInit(t, a)
-	if st := mustRead(t, b); st.Value == "" || dbvote.IsCopy(st) {
+	if st := mustRead(t, b); st.Value == "" || register.IsCopy(st) {
 		t.Fatalf("the other member has %+v", st)
 	}
 
@@ -225,7 +225,7 @@ func testGroup(t *testing.T) {
 	s := open(t, "plain", server)
 	_ = witnesstest.Await(t, s, "")
 	mustInit(t, s)
-	if home := dbvote.Home(mustRead(t, s)); !strings.Contains(home, group) {
+	if home := register.Home(mustRead(t, s)); !strings.Contains(home, group) {
 		t.Errorf("the register belongs to %s", home)
 	}
 	server.Ctl("STOP GROUP_REPLICATION; SET GLOBAL read_only = 0")

@@ -11,6 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/dbvote"
+	"github.com/interlok-ha/interlok-ha/internal/register"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 
@@ -42,7 +43,7 @@ func newStore(s *sim) *store {
 	at := witness.State{Life: "0", Server: "first"}
 	st := &store{s: s, at: at, slow: 10 * time.Millisecond, cut: map[string]bool{}}
 	if s.sc.Quorum == 1 { // the store alone decides: an operator has made the register
-		st.at.Value = dbvote.New("sim", st.at)
+		st.at.Value = register.New("sim", st.at)
 	}
 	return st
 }
@@ -67,7 +68,7 @@ func (st *store) commitTime(c dbvote.Call, arrival time.Duration) time.Duration 
 	return st.lockedUntil
 }
 
-// Read, Swap and Close are what dbvote.Init needs.
+// Read, Swap and Close are what register.Init needs.
 func (st *store) Read(context.Context) (witness.State, error) { return st.at, nil }
 func (st *store) Swap(_ context.Context, old, value string) (witness.State, error) {
 	return st.swap(dbvote.Call{Old: old, New: value}), nil
@@ -163,7 +164,7 @@ func (st *store) act(verb string, nodes []*node) {
 		if len(nodes) > 0 {
 			st = nodes[0].asker.store
 		}
-		_, _ = dbvote.Init(context.Background(), st)
+		_, _ = register.Init(context.Background(), st)
 	}
 }
 

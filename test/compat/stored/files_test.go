@@ -40,13 +40,13 @@ func (d *database) Swap(_ context.Context, old, value string) (witness.State, er
 
 func (*database) Close() error { return nil }
 
-// register has the fields of a witness's register that must never get lost.
-type register struct {
+// registerFields has the fields of a witness's register that must never get lost.
+type registerFields struct {
 	ID, Holder, Name, Life, Server string
 	Epoch, Reign                   uint64
 }
 
-func parseRegister(t *testing.T, value string) (r register) {
+func parseRegister(t *testing.T, value string) (r registerFields) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(value), &r); err != nil || r.Holder == "" {
 		t.Fatalf("the register %s has no holder, or the error %v", value, err)
@@ -64,13 +64,13 @@ func TestRegistersKeepTheirVotes(t *testing.T) {
 			}
 			db := &database{witness.State{Value: value, Life: want.Life, Server: want.Server}}
 
-			said, err := dbvote.Look(t.Context(), db)
+			said, err := register.Look(t.Context(), db)
 			if err != nil || !strings.Contains(shell.Target{}.Sprint(said), want.Holder) {
 				t.Errorf("Look = %v, %v, want the holder %s", said, err, want.Holder)
 			}
 
 			// Init decodes the register and writes it again.
-			_, err = dbvote.Init(t.Context(), db)
+			_, err = register.Init(t.Context(), db)
 			if got := parseRegister(t, db.Value); err != nil || got != want {
 				t.Errorf("Init leaves %+v and the error %v, want %+v", got, err, want)
 			}

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/instance"
-	"github.com/interlok-ha/interlok-ha/internal/dbvote"
+	"github.com/interlok-ha/interlok-ha/internal/register"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -72,7 +72,7 @@ func (s Site) witnessAnswers(ctx context.Context) []Finding {
 	defer cancel()
 	store, err := instance.OpenWitness(s.Settings)
 	if err == nil {
-		_, err = dbvote.Look(ctx, store)
+		_, err = register.Look(ctx, store)
 		_ = store.Close()
 	}
 
