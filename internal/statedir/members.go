@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/internal/announce"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
@@ -163,15 +162,6 @@ func (l List) Digest() uint32 {
 	h := fnv.New32a()
 	_, _ = fmt.Fprint(h, lines) // writing to a hash cannot fail
 	return h.Sum32() | 1
-}
-
-// ForElection returns what the election needs of the list.
-func (l List) ForElection() election.Members {
-	in := election.Members{Digest: l.Digest()}
-	for _, r := range l.Removals {
-		in.Removals = append(in.Removals, election.Removal{Member: r.ID, Final: r.Final, List: r.List})
-	}
-	return in
 }
 
 // Remove returns the list without the given members. kind has the fields Final and List of their removals.

@@ -78,8 +78,8 @@ func TestMembersFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := ReadList(dir)
-	if got := fmt.Sprint(l.ForElection().Removals); got != "[{{[6 7 8 9] 1} true {3 4}}]" {
-		t.Errorf("the removals are %s", got)
+	if r := l.Removals[0]; fmt.Sprint(r.ID, r.Final, r.List) != "{[6 7 8 9] 1} true {3 4}" {
+		t.Errorf("the removal is %+v", r)
 	}
 	err := l.Write(dir)
 	if b, _ := os.ReadFile(file); err != nil || string(b) != stored {

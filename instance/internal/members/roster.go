@@ -177,7 +177,7 @@ func (r *Roster) update(change func(List) List) error {
 			return err
 		}
 		r.stored = l
-		r.cfg.Tell(l.ForElection())
+		r.cfg.Tell(ForElection(l))
 		r.announceAddresses(l)
 	}
 

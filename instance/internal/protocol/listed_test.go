@@ -117,7 +117,7 @@ func TestIDTellsNeighboursApartWithoutQuorum(t *testing.T) {
 		s.Network.Peers = make([]config.Peer, 1)
 		base := election.Config{
 			Self: heartbeat.InstanceID{2}, Name: "b", Delay: time.Second, Retries: 5,
-			Members: statedir.List{}.ForElection(),
+			Members: election.Members{Digest: statedir.List{}.Digest()},
 		}
 		return &elections{cfg: Config{Settings: s, Election: func() election.Config { return base }}}
 	}
