@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/volume"
@@ -32,7 +33,7 @@ const (
 // watchMachine periodically tests whether the state directory can be written and whether this machine has
 // free memory, until ctx ends.
 func (n *Node) watchMachine(ctx context.Context) error {
-	n.machine.hasNoVolume.Store(volume.IsMissing(n.settings))
+	n.machine.hasNoVolume.Store(lacksVolume(n.settings))
 
 	var writes async.Queue
 	async.Poll(ctx, machineTestInterval, func() bool {
@@ -87,4 +88,14 @@ func ownMemory() (total, released, objects uint64) {
 	}
 	metrics.Read(samples)
 	return samples[0].Value.Uint64(), samples[1].Value.Uint64(), samples[2].Value.Uint64()
+}
+
+// lacksVolume reports whether the state of an instance would vanish with its container.
+func lacksVolume(s *config.Settings) bool {
+	return volume.IsMissing(volume.State{
+		Dir:       s.StateDir,
+		IsDefault: s.Shown("failover.state.dir").Origin == "default",
+		MustLast:  s.Commits() && s.Cache.Commit == config.CommitDisk,
+		Interface: s.Network.Interface,
+	})
 }

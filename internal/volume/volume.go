@@ -7,9 +7,19 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
+
+// State describes a state directory by the settings of its instance.
+type State struct {
+	Dir string
+	// IsDefault is true if no setting names Dir.
+	IsDefault bool
+	// MustLast is true if the settings promise commits on the disks of a quorum.
+	MustLast bool
+	// Interface is the network interface of the instance. It is "lo" under `interlok-ha dev`.
+	Interface string
+}
 
 // DevFolder has the state of `interlok-ha dev`, in the folder of a project.
 const DevFolder = ".interlok-ha"
@@ -19,17 +29,17 @@ const Remedy = "mount a volume there, or set failover.state.dir to a folder on a
 	"a time, and wait until status --exit-code succeeds there"
 
 // Risk describes what [IsMissing] has found.
-func Risk(s *config.Settings) string {
-	return s.StateDir + " is on no volume, so the votes and the committed entries are lost with this container"
+func Risk(dir string) string {
+	return dir + " is on no volume, so the votes and the committed entries are lost with this container"
 }
 
-// IsMissing reports whether the settings promise commits on the disks of a quorum, and the state directory is in the
-// container's own file system. The directory need not exist yet.
-func IsMissing(s *config.Settings) bool {
-	if !s.Commits() || s.Cache.Commit != config.CommitDisk || isScratch(s) {
+// IsMissing reports whether the state has to last, and its directory is in the container's own file system. The
+// directory need not exist yet.
+func IsMissing(s State) bool {
+	if !s.MustLast || isScratch(s) {
 		return false
 	}
-	return isOverlay(nearestExisting(s.StateDir)) && !hasSystemd()
+	return isOverlay(nearestExisting(s.Dir)) && !hasSystemd()
 }
 
 func nearestExisting(dir string) string {
@@ -51,14 +61,14 @@ func hasSystemd() bool {
 // isScratch reports whether the state was put where nobody expects it to last: into the folder of dev, or among the
 // temporary files, as demo, hatest and other tests do. A default path among the temporary files does not count, and
 // neither does an overlay that is only mounted among them.
-func isScratch(s *config.Settings) bool {
-	if s.Shown("failover.state.dir").Origin == "default" {
+func isScratch(s State) bool {
+	if s.IsDefault {
 		return false
 	}
-	if s.Network.Interface == "lo" && filepath.Base(filepath.Dir(s.StateDir)) == DevFolder {
+	if s.Interface == "lo" && filepath.Base(filepath.Dir(s.Dir)) == DevFolder {
 		return true
 	}
 	return slices.ContainsFunc([]string{os.TempDir(), "/tmp"}, func(temp string) bool {
-		return strings.HasPrefix(s.StateDir, filepath.Clean(temp)+"/") && isOverlay(temp)
+		return strings.HasPrefix(s.Dir, filepath.Clean(temp)+"/") && isOverlay(temp)
 	})
 }

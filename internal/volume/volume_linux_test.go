@@ -10,7 +10,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -44,29 +43,25 @@ func TestIsMissing(t *testing.T) {
 			refusal <- err
 			return
 		}
-		const disk = "quorum=2 key=none "
 		for _, tt := range []struct {
-			first, sets string
-			want        bool
+			first string
+			state State
+			want  bool
 		}{
-			{"python", disk, true},
-			{"python", disk + "state.dir=/state", true},
-			{"python", disk + "state.dir=/root/.interlok-ha/state", true},
-			{"python", disk + "state.dir=/data/state", false},
-			{"python", disk + "cache.commit=memory", false},
-			{"python", "", false},
-			{"systemd", disk, false},
-			{"go", disk + "state.dir=/scratch/ha123/n1", false},
-			{"go", disk + "state.dir=/tmp/demo/n1", false},
-			{"bash", disk + "state.dir=/src/.interlok-ha/state interface=lo", false},
+			{"python", State{Dir: "/var/lib/interlok-ha/shop/a", IsDefault: true, MustLast: true}, true},
+			{"python", State{Dir: "/tmp/interlok-ha/shop/a", IsDefault: true, MustLast: true}, true},
+			{"python", State{Dir: "/state", MustLast: true}, true},
+			{"python", State{Dir: "/root/.interlok-ha/state", MustLast: true}, true},
+			{"python", State{Dir: "/data/state", MustLast: true}, false},
+			{"python", State{Dir: "/state"}, false},
+			{"systemd", State{Dir: "/state", MustLast: true}, false},
+			{"go", State{Dir: "/scratch/ha123/n1", MustLast: true}, false},
+			{"go", State{Dir: "/tmp/demo/n1", MustLast: true}, false},
+			{"bash", State{Dir: "/src/.interlok-ha/state", MustLast: true, Interface: "lo"}, false},
 		} {
 			must(os.WriteFile("/proc/1/comm", []byte(tt.first+"\n"), 0o644))
-			source := config.Source{Hostname: "a", Root: true, Check: true, Sets: []string{"failover.cluster=shop"}}
-			for set := range strings.FieldsSeq(tt.sets) {
-				source.Sets = append(source.Sets, "failover."+set)
-			}
-			if s, err := config.Load(source); err != nil || IsMissing(s) != tt.want {
-				t.Errorf("%+v: the opposite is found, or the error %v", tt, err)
+			if got := IsMissing(tt.state); got != tt.want {
+				t.Errorf("IsMissing(%+v) under %s = %v, want %v", tt.state, tt.first, got, tt.want)
 			}
 		}
 	}()
