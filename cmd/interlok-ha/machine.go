@@ -47,8 +47,8 @@ func (a *app) inspectMachine(
 
 	p.Settings = s
 	p.Target = shell.TargetOf(s.Cluster, file)
-	if err := clone.Here().Check(s.KeyFile()); err != nil {
-		return p, err
+	if found := clone.Here().Check(s.KeyFile()); found != nil {
+		return p, config.Faults{{Place: found.Place, Wrong: found.Wrong, Instead: found.Instead}}
 	}
 
 	var aboutWitness []setting.Warning

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
@@ -45,8 +44,16 @@ func (m Machine) Record(keyFile string) (changed bool, _ error) {
 	return true, nil
 }
 
-// Check returns [config.Faults] if the key file is recorded for another machine than m. keyFile may be empty.
-func (m Machine) Check(keyFile string) error {
+// Suspicion says why a machine may be a clone. Its fields are those of config.Fault.
+type Suspicion struct {
+	Place   string
+	Wrong   string
+	Instead string
+}
+
+// Check returns a suspicion if the key file is recorded for another machine than m, and otherwise nil. keyFile may be
+// empty.
+func (m Machine) Check(keyFile string) *Suspicion {
 	if keyFile == "" {
 		return nil
 	}
@@ -61,13 +68,13 @@ func (m Machine) Check(keyFile string) error {
 	if dir, _ := filepath.Abs(filepath.Dir(keyFile)); dir != shell.SystemDir {
 		join = join.Then("--dir", dir)
 	}
-	return config.Faults{{
+	return &Suspicion{
 		Place: RecordFile(keyFile),
 		Wrong: fmt.Sprintf("the cluster key was given to %.64q, which has another host name and other MAC addresses, "+
 			"so this machine may be a clone", host),
 		Instead: "if it takes the place of that machine, as after a restore from an image, run " + shell.Plain(join) +
 			" without a token, which keeps the state; otherwise see docs/machines.md#clone-or-restore",
-	}}
+	}
 }
 
 // differsFrom reports whether two machines have neither the host name nor a card in common. A container has no cards,

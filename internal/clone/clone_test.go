@@ -11,8 +11,8 @@ func TestOnlyAnotherNameWithOtherCardsIsRefused(t *testing.T) {
 	original := Machine{Host: "b", Cards: []string{"02:01", "02:02"}}
 	copied := Machine{Host: "x", Cards: []string{"02:09"}}
 
-	if err := copied.Check(key); err != nil {
-		t.Errorf("without a record, the error is %v, want none", err)
+	if found := copied.Check(key); found != nil {
+		t.Errorf("without a record, the error is %v, want none", found)
 	}
 	for _, want := range []bool{true, false} {
 		if changed, err := original.Record(key); err != nil || changed != want {
@@ -26,18 +26,18 @@ func TestOnlyAnotherNameWithOtherCardsIsRefused(t *testing.T) {
 		"a machine with other cards":     {Host: "b", Cards: []string{"02:09"}},
 		"a container, which has no card": {Host: "x"},
 	} {
-		if err := m.Check(key); err != nil {
-			t.Errorf("%s gets the error %v, want none", name, err)
+		if found := m.Check(key); found != nil {
+			t.Errorf("%s gets the error %v, want none", name, found)
 		}
 	}
-	if err := copied.Check(key); err == nil || !strings.Contains(err.Error(), "interlok-ha join --dir ") {
-		t.Errorf("a clone gets the error %v, want one that names join", err)
+	if found := copied.Check(key); found == nil || !strings.Contains(found.Instead, "interlok-ha join --dir ") {
+		t.Errorf("a clone gets the error %v, want one that names join", found)
 	}
 
 	if _, err := copied.Record(key); err != nil {
 		t.Fatal(err)
 	}
-	if err := copied.Check(key); err != nil {
-		t.Errorf("after the renewal, the error is %v, want none", err)
+	if found := copied.Check(key); found != nil {
+		t.Errorf("after the renewal, the error is %v, want none", found)
 	}
 }
