@@ -94,7 +94,8 @@ const introduction = "# HTTP API\n\n" +
 	"[openapi.json](../../internal/admin/adminserver/openapi.json), which each " +
 	"instance serves at `/v1/openapi.json`. The Go packages [admin](../../internal/admin) and " +
 	"[flowapi](../../internal/flowapi) explain those fields: try `go doc ./internal/admin Status`. " +
-	"Later releases may add fields to the answers.\n\n" +
+	"Later releases may add fields to the answers. " +
+	"A parameter that several routes share is explained at the first of them.\n\n" +
 	"Each route has an access level, which says who may call it over TCP. " +
 	"[SECURITY.md](../../SECURITY.md) has the details, and the rules for the Unix socket.\n\n" +
 	"| access | who may call |\n|---|---|\n" +
@@ -110,10 +111,12 @@ func TestReference(t *testing.T) {
 		t.Fatal(err)
 	}
 	page := introduction + "\n## Routes\n"
+	firstRoutes := map[string]string{}
 	for _, path := range slices.Sorted(maps.Keys(api.Paths)) {
 		for _, method := range []string{"get", "put", "post", "delete"} {
 			if op, ok := api.Paths[path][method]; ok && !isAsset(path) {
-				page += fmt.Sprintf("\n### %s %s\n\n%s", strings.ToUpper(method), path, op.describe())
+				route := strings.ToUpper(method) + " " + path
+				page += "\n### " + route + "\n\n" + op.describe() + op.describeParameters(route, firstRoutes)
 			}
 		}
 	}
@@ -159,22 +162,40 @@ func (op operation) access() string {
 }
 
 func (op operation) describe() string {
-	text := op.Summary + ".\n\nAccess: " + op.access() + "." +
+	return op.Summary + ".\n\nAccess: " + op.access() + "." +
 		op.RequestBody.describe("Request") + op.Responses["200"].describe("Response") + "\n"
-	parameters := ""
+}
+
+// describeParameters lists the parameters of the route's query. It explains each parameter once on the page, and later
+// routes link to that place. firstRoutes maps each explanation to the route that has it.
+func (op operation) describeParameters(route string, firstRoutes map[string]string) string {
+	list := ""
+	var links []string
 	for _, p := range op.Parameters {
 		if p.In != "query" {
 			continue
 		}
-		parameters += fmt.Sprintf("\n- `?%s=` (%s): %s", p.Name, p.Schema, p.Description)
+
+		item := fmt.Sprintf("\n- `?%s=` (%s): %s", p.Name, p.Schema, p.Description)
 		if p.Schema.Default != nil {
-			parameters += fmt.Sprintf(" (default: %v)", p.Schema.Default)
+			item += fmt.Sprintf(" (default: %v)", p.Schema.Default)
+		}
+
+		if first, ok := firstRoutes[item]; ok {
+			links = append(links, fmt.Sprintf("[`?%s=`](#%s)", p.Name, anchor(first)))
+		} else {
+			firstRoutes[item] = route
+			list += item
 		}
 	}
-	if parameters == "" {
-		return text
+
+	if links != nil {
+		list += "\n- " + strings.Join(links, ", ")
 	}
-	return text + parameters + "\n"
+	if list == "" {
+		return ""
+	}
+	return list + "\n"
 }
 
 // fieldComments returns the comments of the struct fields in the folder, by the type in lower case, a dot, and the
