@@ -45,9 +45,9 @@ time in the term in which the service did not work, and NOBODY the time without
 a master after the term. A time that no answering instance has seen does not
 count, and is marked with "?".
 
-Below are the messages that each new master found in flight, and what became of
-them. Last come people's orders, needless restarts, and starts with another
-version or other settings. All times are by this machine's clock.`,
+A second list has the messages that each new master found in flight, and their
+outcomes. A third has operators' commands, needless restarts, and starts with
+another version or other settings. All times are by this machine's clock.`,
 	}, func(cmd *cobra.Command, c *adminclient.Client) error {
 		from, err := parseSince(cmp.Or(since, "0001-01-01"))
 		if err != nil {

@@ -22,9 +22,9 @@ func (a *app) profileCmd() *cobra.Command {
 		Use:   "profile [--since TIME]",
 		Short: "Show which step is slow",
 		Long: `Show how often each workflow and each of its steps has run in the last day, and
-how long it took. What took the most time in all comes first. The figures cover
-all masters, and each instance has them for a week. They begin with a whole
-minute within the last three hours, and otherwise with a whole hour.
+how long it took, sorted by total time. The figures cover all masters, and are
+kept for a week. Within the last three hours, --since is rounded to a minute,
+and otherwise to an hour.
 
 PER MIN is the mean number of runs in a minute. SKIPPED counts the duplicates,
 which did not run. SHARE is the step's share of its workflow's time, including

@@ -49,6 +49,7 @@ func TestCallsExist(t *testing.T) {
 	}
 	call := regexp.MustCompile("(?m)(?:^|[`(]|[$#] )interlok-ha ([a-z-]+)( [a-z-]+)?([^`#\n]*)")
 	globalFlags, instanceFlags, _ := strings.Cut(sections["Global flags"], "**instance flags**")
+	instanceFlags, settingsFlags, _ := strings.Cut(instanceFlags, "**settings flags**")
 	pages, calls := written(t), 0
 	delete(pages, "docs/dev/PROTOCOL.md") // there the program's name begins the labels of derived keys
 	for name, text := range pages {
@@ -64,6 +65,9 @@ func TestCallsExist(t *testing.T) {
 			}
 			if strings.Contains(help, "[instance flags]") {
 				help += instanceFlags
+			}
+			if strings.Contains(help, "[settings flags]") {
+				help += settingsFlags
 			}
 			own, _, _ := strings.Cut(m[2]+m[3], " -- ")
 			for _, flag := range regexp.MustCompile(`--[a-z-]+`).FindAllString(own, -1) {

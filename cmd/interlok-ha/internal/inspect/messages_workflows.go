@@ -19,7 +19,7 @@ func (in *Inspector) messagesWorkflowsCmd() *cobra.Command {
 		Short: "Count the runs and messages of each workflow",
 		Long: `Count the runs of each workflow by phase and state, and show when its schedule
 is due next. The messages that hooks report count too, as IN-FLIGHT until they
-end. What has ended counts until the cache evicts it. An empty column is left
+end. A finished one counts until the cache evicts it. An empty column is left
 out.`,
 	}, func(cmd *cobra.Command, c *adminclient.Client) error {
 		l, err := c.Workflows(cmd.Context(), false)
