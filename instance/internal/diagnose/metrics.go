@@ -161,7 +161,7 @@ func writeCache(m *promtext.Metrics, st cache.Status) {
 		func(c cache.NamedStatus) float64 { return float64(c.Entries) })
 	each("cache_in_flight", "Entries in flight.",
 		func(c cache.NamedStatus) float64 { return float64(c.InFlight) })
-	each("cache_orphans", "Entries that only a deposed master had.",
+	each("cache_orphans", "Diverged entries, which only a former master had.",
 		func(c cache.NamedStatus) float64 { return float64(c.Orphans) })
 	each("cache_bytes", "Bytes of keys and values.",
 		func(c cache.NamedStatus) float64 { return float64(c.Bytes) })

@@ -50,6 +50,6 @@ func (f *Facts) writeOutages(m *promtext.Metrics) {
 		"1 while the service does not work, as seen from here. Only the master sees the first failed health checks.",
 		f.Uptime.IsDown())
 	m.Counter("outage_seconds_total",
-		"Length of those outages, each from the master's last heartbeat or the start of the first failed check.")
+		"Total length of the outages, each from the master's last heartbeat or the first failed health check.")
 	m.Value(f.Uptime.downtime.total.Seconds())
 }

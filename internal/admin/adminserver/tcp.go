@@ -260,9 +260,9 @@ func (s *Server) ownMetrics(m *promtext.Metrics) {
 
 	m.OneGauge("admin_connections", "Connections to the HTTP API over TCP.", float64(len(c.open)))
 	m.OneCounter("admin_connections_accepted_total",
-		"Connections to the HTTP API over TCP that were let in.", c.accepted)
+		"Accepted connections to the HTTP API over TCP.", c.accepted)
 	m.Counter("admin_connections_dropped_total",
-		"Connections to the HTTP API over TCP that ended without an answer: no request came that could be read.")
+		"Connections to the HTTP API over TCP that ended without a readable request.")
 	m.Value(float64(c.withoutRequest), "cause", "no-request")
 
 	m.Counter("admin_requests_total", "Requests to the HTTP API over TCP, by the status of the answer.")
@@ -270,7 +270,7 @@ func (s *Server) ownMetrics(m *promtext.Metrics) {
 		m.Value(float64(c.answers[code]), "code", fmt.Sprint(code))
 	}
 
-	m.Counter("admin_rejected_total", "Requests over TCP that were turned away, by cause.")
+	m.Counter("admin_rejected_total", "Rejected requests over TCP, by cause.")
 	for _, cause := range []string{rejectHost, rejectSite, rejectToken} {
 		m.Value(float64(c.rejected[cause]), "cause", cause)
 	}
