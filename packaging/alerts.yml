@@ -78,7 +78,7 @@ groups:
             The instances differ in `failover.cluster.generation`. Each generation can elect its own master, so the service may run twice.
             Stop the instances with the lower generation, and give them the higher one. Do not use `promote --force`.
             {{- else if eq $labels.code "cache-unreachable" -}}
-            A slave cannot replicate the master's cache, because a port is closed, or the network is down or loses packets. Or the slave has been out of sync for 30 s without getting closer, and no other candidate is in sync. Or a successor is still copying the cache. The affected slave reports the problem until its copy is in sync. The master stops reporting the problem earlier if that slave is connected again and a different candidate is in sync.
+            A slave cannot replicate the master's cache, because a port is closed, or the network is down or loses packets. Or the slave has been out of sync for 30 s without getting closer, and no other candidate is in sync. Or a successor is still copying the cache.
             Check the network's speed and MTU, and open the cache's port for TCP and UDP. You can choose that port with `failover.cache.bind`. If no slave reaches the master, run `interlok-ha switchover`, which can lose the writes that only the master has.
             {{- else if eq $labels.code "commit" -}}
             Writes cannot be committed, or are committed less safely than configured, for example only in memory. Or this instance does not take over, because another machine may have commits that it lacks.

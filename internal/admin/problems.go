@@ -215,9 +215,7 @@ var problemTable = []ProblemEntry{
 		Code: ProblemCacheUnreachable,
 		Meaning: "A slave cannot replicate the master's cache, because a port is closed, or the network is down or " +
 			"loses packets. Or the slave has been out of sync for 30 s without getting closer, and no other " +
-			"candidate is in sync. Or a successor is still copying the cache. The affected slave reports " +
-			"the problem until its copy is in sync. The master stops reporting the problem earlier if that slave " +
-			"is connected again and a different candidate is in sync.",
+			"candidate is in sync. Or a successor is still copying the cache.",
 		Remedy: "Check the network's speed and MTU, and open the cache's port for TCP and UDP. You can choose " +
 			"that port with `failover.cache.bind`. If no slave reaches the master, run `interlok-ha switchover`, " +
 			"which can lose the writes that only the master has.",

@@ -44,13 +44,12 @@ func TestReference(t *testing.T) {
 		page += manual.Row(manual.Code(r.code), r.text, effectOnSlave(why), switchover, effectOnMaster(why))
 	}
 	page += "\nWhere the table says that a switchover waits, the target has `failover.workload.stop.timeout` to " +
-		"become ready. A target that is `late` or does not answer gets only a moment (PROTOCOL.md §6.6). If the time " +
+		"become ready. A target that is `late` or does not answer gets only a moment. If the time " +
 		"runs out, the master keeps working, and `switchover` exits with 1.\n\n" +
 		"Some reasons need more explanation:\n\n" +
 		"- `late` means that the instance's process was paused briefly. The reason lasts for one `failover.delay`.\n" +
-		"- `disk` is tested with a write every 10 s, and a write that takes over 7 s counts as failed. In a cluster " +
-		"with a quorum, a faulty disk can keep the master from storing its vote. That master hands over only if the " +
-		"others have enough votes without it.\n" +
+		"- `disk` is tested with a write every 10 s, and a write that takes over 7 s counts as failed. A master " +
+		"with that reason hands over only if the others have enough votes without it.\n" +
 		"- `memory` means that less than 2 % of memory and swap is left.\n\n" +
 		"You may also see these reasons:\n\n" +
 		"- `joining` means that the instance's vote does not count yet. The vote counts once the instance has run " +
