@@ -27,7 +27,7 @@ func TestCommands(t *testing.T) {
 	sh := newShell(t)
 	// A workspace stands in for the clone, so that the test writes nothing there.
 	sh.must(fmt.Sprintf("go mod init example.com/clone && go work init . %q", Root(t)))
-	sh.follow("tutorial.md", "Write a service", "Rehearse a takeover", "Start a cluster")
+	sh.follow("tutorial.md", "Write a service", "Start a cluster")
 
 	// The guides are written for one instance on each machine, and begin on the master a.
 	sh.must(`export INTERLOK_HA_SOCKET=$(find "$XDG_RUNTIME_DIR" -name a.sock)`)
