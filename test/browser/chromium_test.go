@@ -127,6 +127,20 @@ func (c *chromium) listen(in *os.File) {
 // call calls a method and fills result, if one is given.
 func (c *chromium) call(session, method string, params any, result any) {
 	c.t.Helper()
+	a := c.send(session, method, params)
+	if a.Error != nil {
+		c.t.Fatalf("%s: %s", method, a.Error.Message)
+	}
+	if result != nil {
+		if err := json.Unmarshal(a.Result, result); err != nil {
+			c.t.Fatalf("%s: %v", method, err)
+		}
+	}
+}
+
+// send calls a method, and returns the browser's answer, which may be an error.
+func (c *chromium) send(session, method string, params any) (a answer) {
+	c.t.Helper()
 	waits := make(chan answer, 1)
 	c.mu.Lock()
 	c.last++
@@ -145,18 +159,11 @@ func (c *chromium) call(session, method string, params any, result any) {
 		c.t.Fatal(err)
 	}
 	select {
-	case a := <-waits:
-		if a.Error != nil {
-			c.t.Fatalf("%s: %s", method, a.Error.Message)
-		}
-		if result != nil {
-			if err := json.Unmarshal(a.Result, result); err != nil {
-				c.t.Fatalf("%s: %v", method, err)
-			}
-		}
+	case a = <-waits:
 	case <-time.After(soon):
 		c.t.Fatalf("%s was not answered", method)
 	}
+	return a
 }
 
 // page is one window.

@@ -68,9 +68,17 @@ func (p *page) checkToken() {
 	p.c.open(p.eval("location.href")).see("token-note", "Without the token")
 }
 
+// reload reloads the page, and waits until the new document has loaded.
 func (p *page) reload() {
-	p.eval("window.isOld = true, location.reload()")
-	p.awaitTrue("!window.isOld")
+	p.eval("window.isOld = true")
+	p.c.call(p.session, "Page.reload", map[string]any{}, nil)
+
+	// The browser answers an evaluation with an error if it replaces the document meanwhile.
+	lab.Wait(p.c.t, "the old document is gone", soon, func() bool {
+		a := p.c.send(p.session, "Runtime.evaluate", map[string]any{"expression": "typeof window.isOld"})
+		return a.Error == nil && strings.Contains(string(a.Result), `"undefined"`)
+	})
+	p.awaitTrue("true")
 }
 
 func TestTokenUnlocksTheDashboardOnANetworkAddressWithTLS(t *testing.T) {
