@@ -150,7 +150,9 @@ function timeAxis(list) {
   const place = (t) => parts.reduce((sum, p) =>
     sum + p.width * Math.min(1, Math.max(0, (t - p.from) / (p.to - p.from))), 0) / (total(parts) || 1) * 100;
   const ticks = [times.at(-1)], apart = innerWidth < 700 ? 45 : 12; // percent between two labels
-  for (const t of times) if (ticks.every((other) => Math.abs(place(t) - place(other)) >= apart)) ticks.push(t);
+  // After a long pause, times that are drawn far apart can have the same rounded label.
+  const differ = (a, b) => Math.abs(place(a) - place(b)) >= apart && span(a - times[0]) !== span(b - times[0]);
+  for (const t of times) if (ticks.every((other) => differ(t, other))) ticks.push(t);
   return { place, cuts, ticks, start: times[0] };
 }
 
