@@ -312,7 +312,7 @@ func TestHandovers(t *testing.T) {
 }
 
 const handoversIntroduction = "# Handovers compared\n\n" +
-	"The table shows what happens to a working service that has one successor and a witness. " +
+	"The table shows what each kind of handover does in a cluster of a master, one slave and a witness. " +
 	"A [test](../../test/units/handovers_linux_test.go) runs each cell.\n"
 
 const handoversLegend = "\nIf the master's machine dies, the service pauses for about one lease. " +
