@@ -17,9 +17,9 @@ A [test](../../test/adapters/situations_linux_test.go) runs each cell of this ta
 two effects. It answers an ordinary error with 502 or ''Internal'', and a permanent one with 404 or
 ''NotFound''.
 
-The outcome is what the receiver gets, and the message's [stage](deliver.md#stages). A cell lists the answers that the
-source gets, or the folders to which the file moves. ''poison'' is a copy in Watermill's ''PoisonTopic''. The log names
-each message of a broker or folder that has failed.
+The column "outcome" shows how often the order is charged and shipped, and the [stage](deliver.md#stages) in which the
+message ends. A cell lists the answers that the source gets, or the folders to which the file moves. ''poison'' is a
+copy in Watermill's ''PoisonTopic''. The log names each message of a broker or folder that has failed.
 
 With Kafka and Watermill, the status warns if a new message reuses the id of a done message, and the two differ in
 content. Only the process that has handled the first message can compare the two, so there is no warning after a
