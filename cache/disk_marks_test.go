@@ -273,7 +273,9 @@ func TestIntegritySaysThatAnInstanceKeepsNoCopy(t *testing.T) {
 // The copy ends at record 11, and the file "intact" names a record. The copy of a durable instance is intact if it has
 // at least that record. Any other copy has to end exactly there.
 func TestIntactFileVouchesOnlyForTheCopyThatItDescribes(t *testing.T) {
-	mark := func(durable bool, n uint64) []byte { return positionFile{Durable: durable, Pos: Pos{1, n}}.marshal() }
+	mark := func(durable bool, n uint64) []byte {
+		return positionFile{Durable: durable, Pos: Pos{Epoch: 1, N: n}}.marshal()
+	}
 	for name, c := range map[string]struct {
 		file   []byte
 		intact bool
@@ -300,7 +302,7 @@ func TestIntactFileVouchesOnlyForTheCopyThatItDescribes(t *testing.T) {
 }
 
 func TestDowngradedInstanceIsDurableOnceItHasWrittenTheIntactFile(t *testing.T) {
-	outdated := positionFile{Durable: true, Pos: Pos{1, 11}}.marshal()
+	outdated := positionFile{Durable: true, Pos: Pos{Epoch: 1, N: 11}}.marshal()
 	a := openOnFakeDisk(t, dirWithMark(t, intactFileName, outdated), withDurableCommits, afterDowngrade)
 	if a.Integrity().Durable {
 		t.Error("the instance trusts the file that an old release has left")
@@ -398,10 +400,10 @@ func TestStoredCommitPointCountsOnlyForItsOwnLog(t *testing.T) {
 		file []byte
 		want uint64
 	}{
-		"within the log": {positionFile{Pos: Pos{1, 10}}.marshal(), 10},
-		"beyond the log": {positionFile{Pos: Pos{1, 12}}.marshal(), 11},
-		"another epoch":  {positionFile{Pos: Pos{2, 10}}.marshal(), 0},
-		"damaged":        {withFlippedBit(positionFile{Pos: Pos{1, 10}}.marshal()), 0},
+		"within the log": {positionFile{Pos: Pos{Epoch: 1, N: 10}}.marshal(), 10},
+		"beyond the log": {positionFile{Pos: Pos{Epoch: 1, N: 12}}.marshal(), 11},
+		"another epoch":  {positionFile{Pos: Pos{Epoch: 2, N: 10}}.marshal(), 0},
+		"damaged":        {withFlippedBit(positionFile{Pos: Pos{Epoch: 1, N: 10}}.marshal()), 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := openOnFakeDisk(t, dirWithMark(t, committedFileName, c.file), byQuorum)

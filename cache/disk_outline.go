@@ -37,7 +37,7 @@ func (c *Cache) CompareDir(dir string) (cachetypes.Gap, Pos, error) {
 	defer c.mu.Unlock()
 	own := c.local.terms
 	term := o.termOfLastWrite()
-	written := Pos{term.term.Epoch, o.lastWrite}
+	written := Pos{Epoch: term.term.Epoch, N: o.lastWrite}
 	switch {
 	case tooOldToCompare(own, o.history), o.lastWrite <= lastCommonRecord(own, o.lastRecord, o.history, o.lastRecord):
 		return cachetypes.NoGap, written, source.failure // The part that could not be read may have a gap.

@@ -4,29 +4,24 @@ import (
 	"maps"
 	"slices"
 	"sync"
+
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
-// Blocks is for the callers of [Named.Blocks], and programs do not need it.
-//
-// It divides a cache into parts of up to 256 entries. An entry stays in its block until it is removed. So a reader
-// can summarise each block, and later read only the blocks that have changed or that matter to it.
-type Blocks struct {
-	// Versions has a number for each block, which changes whenever an entry of the block does. A block with the version
-	// 0 may change without notice.
-	Versions []uint64
-
+// blockReader implements [cachetypes.BlockReader].
+type blockReader struct {
 	named *Named
 	table *table // stays the same if a snapshot replaces the copy, so that no entry is visited twice
 }
 
 // Blocks is called by the engine of workflows and the instance, and programs do not need it. It returns the blocks that
 // the cache has now.
-func (n *Named) Blocks() Blocks {
+func (n *Named) Blocks() cachetypes.Blocks {
 	n.cache.mu.Lock()
 	defer n.cache.mu.Unlock()
 
 	t := n.table()
-	b := Blocks{Versions: slices.Clone(t.slots.pageVersions), named: n, table: t}
+	b := cachetypes.Blocks{Versions: slices.Clone(t.slots.pageVersions), BlockReader: blockReader{named: n, table: t}}
 	b.Versions[0] = 0 // The first block also has the entries whose removal is not committed.
 	for at := range n.cache.hiddenWrites.index() {
 		if e := t.peek(at.key); e != nil {
@@ -38,7 +33,7 @@ func (n *Named) Blocks() Blocks {
 
 // Walk calls visit for the entries of one block, as [Named.Walk] does for all. It neither copies nor visits an entry
 // for whose key wanted returns false. wanted may be nil. It must be quick, because the cache is locked while it runs.
-func (b Blocks) Walk(block int, wanted func(key string) bool, visit func(*Entry)) {
+func (b blockReader) Walk(block int, wanted func(key string) bool, visit func(*Entry)) {
 	copied := entryBatchPool.Get().(*entryBatch)
 	defer entryBatchPool.Put(copied)
 
@@ -74,7 +69,7 @@ func (to *entryBatch) add(e Entry) {
 
 // copyEntries copies the entries of a block to a batch, beginning at the index next. It returns the index at which the
 // following call continues.
-func (b Blocks) copyEntries(to *entryBatch, block, next int, wanted func(key string) bool) int {
+func (b blockReader) copyEntries(to *entryBatch, block, next int, wanted func(key string) bool) int {
 	c := b.named.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -110,7 +105,7 @@ func (b Blocks) copyEntries(to *entryBatch, block, next int, wanted func(key str
 
 // committedEntry returns the entry that readers see for a key, without copying its value. e is the key's entry in the
 // table, or nil.
-func (b Blocks) committedEntry(key string, e *entry, now int64) (Entry, bool) {
+func (b blockReader) committedEntry(key string, e *entry, now int64) (Entry, bool) {
 	if v := b.named.cache.hiddenWrites.committedVersion(b.table, key); v != nil {
 		return v.entry, v.exists
 	}
@@ -121,7 +116,7 @@ func (b Blocks) committedEntry(key string, e *entry, now int64) (Entry, bool) {
 }
 
 // Peek returns a copy of an entry. Unlike [Named.Get], it does not count as a use, so it delays no eviction.
-func (b Blocks) Peek(key string) (Entry, bool) {
+func (b blockReader) Peek(key string) (Entry, bool) {
 	c := b.named.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -206,7 +206,7 @@ func (n *Named) OrphansOf(key string) []Entry {
 	for i := range all { // this needs no lock, because the value of a diverged entry never changes
 		all[i].Value = bytes.Clone(all[i].Value)
 	}
-	slices.SortFunc(all, func(a, b Entry) int { return a.Orphan.compare(*b.Orphan) })
+	slices.SortFunc(all, func(a, b Entry) int { return a.Orphan.Compare(*b.Orphan) })
 	return all
 }
 
@@ -265,20 +265,11 @@ func (n *Named) KeysWithPrefix(prefix string) (keys []string) {
 	return keys
 }
 
-// FlightCursor is for the instance and the engine of workflows, and programs do not need it.
-//
-// It is the position of one reader of [Named.FlightChanges]. The zero value has read nothing.
-type FlightCursor struct {
-	log             *inFlightChangeLog
-	reportedKeys    int      // number of keys of the log that were reported
-	uncommittedKeys []string // keys with uncommitted writes; the next call reports them again
-}
-
 // FlightChanges is called by the engine of workflows and the instance, and programs do not need it. It returns what has
 // changed since the last call with this cursor, and advances the cursor. It returns the complete list instead at the
 // first call, after a snapshot, and after about as many changes as there are entries in flight. So the cost is
 // proportional to the number of changes.
-func (n *Named) FlightChanges(cur *FlightCursor) (changes cachetypes.FlightChanges) {
+func (n *Named) FlightChanges(cur *cachetypes.FlightCursor) (changes cachetypes.FlightChanges) {
 	n.cache.mu.Lock()
 	defer n.cache.mu.Unlock()
 	n.cache.adoptPendingDiverged()
@@ -288,10 +279,10 @@ func (n *Named) FlightChanges(cur *FlightCursor) (changes cachetypes.FlightChang
 		t.inFlightChanges = new(inFlightChangeLog)
 	}
 
-	if cur.log != t.inFlightChanges {
+	if cur.Log != t.inFlightChanges {
 		changes = cachetypes.FlightChanges{InFlight: n.inFlightKeys(), Complete: true}
 	} else {
-		for _, key := range slices.Concat(cur.uncommittedKeys, cur.log.keys[cur.reportedKeys:]) {
+		for _, key := range slices.Concat(cur.UncommittedKeys, t.inFlightChanges.keys[cur.ReportedKeys:]) {
 			if n.cache.hiddenWrites.mayBeInFlight(t, key) {
 				changes.InFlight = append(changes.InFlight, key)
 			} else {
@@ -300,10 +291,10 @@ func (n *Named) FlightChanges(cur *FlightCursor) (changes cachetypes.FlightChang
 		}
 	}
 
-	*cur = FlightCursor{log: t.inFlightChanges, reportedKeys: len(t.inFlightChanges.keys)}
+	*cur = cachetypes.FlightCursor{Log: t.inFlightChanges, ReportedKeys: len(t.inFlightChanges.keys)}
 	for v := n.cache.hiddenWrites.first; v != nil; v = v.next {
 		if v.table == t {
-			cur.uncommittedKeys = append(cur.uncommittedKeys, strings.Clone(v.key))
+			cur.UncommittedKeys = append(cur.UncommittedKeys, strings.Clone(v.key))
 		}
 	}
 	return changes

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
 // A walk in pages visits each lasting entry exactly once, although entries are added, removed and rewritten between the
@@ -89,7 +91,7 @@ func TestOrphansAreCopies(t *testing.T) {
 }
 
 // wantChanges reads the changes, and compares them as sorted keys in flight, ended keys and Complete.
-func (i *instance) wantChanges(cur *FlightCursor, want string) {
+func (i *instance) wantChanges(cur *cachetypes.FlightCursor, want string) {
 	i.t.Helper()
 	c := i.named().FlightChanges(cur)
 	slices.Sort(c.InFlight)
@@ -111,7 +113,7 @@ func TestFlightChanges(t *testing.T) {
 	}
 
 	// The first call with a cursor returns the complete list.
-	var frequent, slow FlightCursor
+	var frequent, slow cachetypes.FlightCursor
 	write("a", asInFlight)
 	write("b", asInFlight)
 	master.wantChanges(&frequent, "[a b] [] true")
@@ -138,8 +140,8 @@ func TestFlightChanges(t *testing.T) {
 		write("f", asInFlight)
 		write("f", asFinished)
 	}
-	if len(frequent.log.keys) > 0 {
-		t.Errorf("%d keys are kept for readers that have stopped", len(frequent.log.keys))
+	if len(frequent.Log.(*inFlightChangeLog).keys) > 0 {
+		t.Errorf("%d keys are kept for readers that have stopped", len(frequent.Log.(*inFlightChangeLog).keys))
 	}
 	master.wantChanges(&frequent, "[c e] [] true")
 	master.wantChanges(&slow, "[c e] [] true")

@@ -361,7 +361,7 @@ func TestPeerThatHasFailedIsNotAskedForItsDigestsAgain(t *testing.T) {
 func TestCopiesAreComparedAtTheLatestPositionThatMostShare(t *testing.T) {
 	digestsAt := func(records ...uint64) (p comparedCopy) {
 		for _, n := range records {
-			p.digests = append(p.digests, digest{Pos: Pos{1, n}})
+			p.digests = append(p.digests, digest{Pos: Pos{Epoch: 1, N: n}})
 		}
 		return p
 	}
@@ -378,7 +378,7 @@ func TestCopiesAreComparedAtTheLatestPositionThatMostShare(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			result := comparison{copies: []comparedCopy{digestsAt(10, 20), c.peer}}
-			if complete := result.choosePosition(Pos{1, c.start}); result.Seq != c.want || complete != c.wantComplete {
+			if complete := result.choosePosition(Pos{Epoch: 1, N: c.start}); result.Seq != c.want || complete != c.wantComplete {
 				t.Errorf("record %d, complete: %v; want %d and %v", result.Seq, complete, c.want, c.wantComplete)
 			}
 		})

@@ -80,7 +80,7 @@ func (r *replica) saveDigests(n uint64) {
 	if n%saveDigestEvery == 0 {
 		for _, t := range r.tablesByIndex {
 			newest := t.savedDigests[max(0, len(t.savedDigests)-maxSavedDigests+1):]
-			t.savedDigests = append(newest, t.digestAt(Pos{r.lastTerm().Epoch, n}))
+			t.savedDigests = append(newest, t.digestAt(Pos{Epoch: r.lastTerm().Epoch, N: n}))
 		}
 	}
 }

@@ -7,7 +7,7 @@ const gossipDigHex = "01 bb000000000000000000000000000000 0000000000000001 " +
 
 // A digest has a fixed encoding. The parser ignores further bytes, and rejects a short input or another version.
 func TestDigestBytes(t *testing.T) {
-	d, id := digest{Pos{1, 2}, 3, 0xff00000000000004}, InstanceID{0xbb}
+	d, id := digest{Pos{Epoch: 1, N: 2}, 3, 0xff00000000000004}, InstanceID{0xbb}
 	encoded := fromHex(t, gossipDigHex)
 	if got := d.append(nil, id); string(got) != string(encoded) || len(encoded) != digestSize {
 		t.Errorf("written %x, want %x", got, encoded)

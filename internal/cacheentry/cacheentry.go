@@ -2,12 +2,12 @@
 package cacheentry
 
 import (
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
 // Describe converts a cache entry to the form that the API returns, without the value.
-func Describe(e *cache.Entry) admin.CacheEntry {
+func Describe(e *cachetypes.Entry) admin.CacheEntry {
 	d := DescribeEntry(e.Key, e.Value, e.InFlight)
 	d.Seq = e.N
 	d.AgeMs = e.Age.Milliseconds()

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
@@ -102,7 +102,7 @@ func DescribeChange(cache string, seq uint64, op, key string, value []byte, inFl
 }
 
 // NewCacheLine converts an entry of the named cache to the export format.
-func NewCacheLine(name string, e *cache.Entry) admin.CacheLine {
+func NewCacheLine(name string, e *cachetypes.Entry) admin.CacheLine {
 	l := admin.CacheLine{Cache: name, InFlight: e.InFlight}
 	l.Key, l.KeyEncoding = admin.EncodeKey(e.Key)
 	value, encoding := admin.EncodeValue(e.Value)

@@ -3,12 +3,18 @@
 // workflows links neither the cache nor memberlist.
 package cachetypes
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
-// Errors that both package cache and package flow export.
+// Package cache exports these errors, and explains them. Package flow exports the first two as well.
 var (
 	ErrNotMaster = errors.New("cache: this instance is not the master")
 	ErrFull      = errors.New("cache: too many entries in flight")
+	ErrNoMemory  = fmt.Errorf("%w: the memory that the cache may use is full", ErrFull)
+	ErrNoReplica = errors.New("cache: no slave is in sync")
+	ErrClosed    = errors.New("cache: closed")
 )
 
 // ErrNoCalls is returned by cache.Cache.Call if the master does not serve calls.

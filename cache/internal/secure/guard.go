@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
 // These limits keep idle connections from locking out real peers. At most MaxUnauthenticated incoming connections may
@@ -21,7 +23,7 @@ const (
 // Errors of [Guard.Track].
 var (
 	ErrCrowded = errors.New("cache: too many connections at once")
-	ErrClosed  = errors.New("cache: closed")
+	ErrClosed  = cachetypes.ErrClosed
 )
 
 // Guard authenticates the peer at the other end of each stream, and keeps a list of the open connections so that it

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
@@ -24,7 +24,7 @@ type deepSearch struct {
 	// isEffectKey says that text looks like the idempotency key of an effect, which is a UUID of version 8; see
 	// [record.Key].
 	isEffectKey bool
-	blocks      func() cache.Blocks
+	blocks      func() cachetypes.Blocks
 }
 
 func (a *API) newDeepSearch(text string) *deepSearch {

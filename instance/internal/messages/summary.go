@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/runs"
@@ -57,7 +58,7 @@ func traitsOf(e *cache.Entry, m *codec.Envelope) traits {
 
 // summarise returns the blocks of the cache and their summaries. If ctx ends, the summaries are incomplete, and the
 // next call continues the work.
-func (a *API) summarise(ctx context.Context) (cache.Blocks, []summary) {
+func (a *API) summarise(ctx context.Context) (cachetypes.Blocks, []summary) {
 	s := &a.summaries
 	s.mu.Lock()
 	defer s.mu.Unlock()
