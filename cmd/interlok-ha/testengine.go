@@ -1,8 +1,15 @@
 package main
 
 import (
+	"errors"
+	"net/netip"
+	"time"
+
 	"github.com/spf13/cobra"
 
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/runs"
 	"github.com/interlok-ha/interlok-ha/internal/testkit"
 )
 
@@ -13,7 +20,36 @@ func (a *app) testEngineCmd() *cobra.Command {
 		Short:  "Serve the engine of workflows to the unit tests of a Python program",
 		Hidden: true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return testkit.Serve(cmd.Context(), a.stdin, a.stdout)
+			return testkit.Serve(cmd.Context(), openTestCache, a.stdin, a.stdout)
 		},
 	}
+}
+
+// openTestCache is a [testkit.OpenCache].
+func openTestCache() (testkit.LoneCache, error) {
+	began := time.Now()
+	c, err := cache.Open(cache.Config{
+		Cluster:     "test",
+		Name:        "test",
+		Network:     testkit.NoNetwork{},
+		Bind:        netip.MustParseAddrPort("127.0.0.1:0"),
+		MaxBytes:    testkit.MaxBytes,
+		MaxInFlight: testkit.MaxInFlight,
+		RingBytes:   testkit.RingBytes,
+		Awaited:     runs.IsChild,
+		PartPrefix:  codec.NotePrefix,
+		Now:         func() time.Duration { return time.Since(began) },
+	})
+	if err != nil {
+		return testkit.LoneCache{}, err
+	}
+
+	entries, err := c.Named(cache.DefaultName)
+	if err == nil {
+		err = c.Promote(cache.Reign{Epoch: 1, Instance: c.Instance()})
+	}
+	if err != nil {
+		return testkit.LoneCache{}, errors.Join(err, c.Close())
+	}
+	return testkit.LoneCache{Cache: c, Entries: entries, Close: c.Close}, nil
 }

@@ -122,7 +122,7 @@ func open(t testing.TB, deadlockTimeout time.Duration, options []Option) *Instan
 		o(&i.settings)
 	}
 
-	engine, err := testkit.Open(testkit.Config{Replay: i.replay, DeadlockTimeout: deadlockTimeout})
+	engine, err := testkit.Open(openTestCache, testkit.Config{Replay: i.replay, DeadlockTimeout: deadlockTimeout})
 	if err != nil {
 		t.Fatalf("flowtest: %v", err)
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
@@ -26,7 +26,7 @@ const adoptAtOnce = 64
 // inFlightIndex is what the term has read of the cache's entries in flight, which are the unfinished runs and their
 // pages.
 type inFlightIndex struct {
-	cursor    cache.FlightCursor
+	cursor    cachetypes.FlightCursor
 	pages     map[string]map[string]bool // the keys of the pinned pages, by the key of their run
 	toRecheck map[string]bool            // keys of runs to compare with the cache, even if that reports no change
 	lookedAt  time.Time                  // This is when adoptImported last read the changes.
@@ -62,7 +62,7 @@ func (s store) awakeKeys() (keys []string) {
 		header, _, _ := bytes.Cut(codec.FlowPayload(value), []byte("\n"))
 		return wakeOf(header) > now || bytes.Contains(header, []byte(`behind":true`))
 	}
-	s.named.WalkInFlightExcept("", waits, func(e *cache.Entry) bool {
+	s.named.WalkInFlightExcept("", waits, func(e *cachetypes.Entry) bool {
 		if key, page := ownerOf(e.Key); key != "" && page == "" {
 			keys = append(keys, key)
 		}

@@ -86,7 +86,7 @@ func TestRemovedSleeperIsForgotten(t *testing.T) {
 		t.Run(fmt.Sprint(others, " other changes"), func(t *testing.T) {
 			a, term := unreadTerm(t, 2)
 			term.inheritRuns()
-			a.must(a.store.named.Remove(t.Context(), "flow/w/0"))
+			a.must(a.entries().Remove(t.Context(), "flow/w/0"))
 			for i := range others {
 				_, err := a.store.put(t.Context(), "other", nil, i%2 == 0)
 				a.must(err)
@@ -113,8 +113,8 @@ func TestRunThatIsDoneOnTheOtherSideOfASplitStaysDone(t *testing.T) {
 	})
 	a.start("1")
 
-	term := cache.Reign{Epoch: 2, Instance: b.cfg.Cache.Instance()}
-	b.must(b.cfg.Cache.Promote(term))
+	term := cache.Reign{Epoch: 2, Instance: b.cache().Instance()}
+	b.must(b.cache().Promote(term))
 	b.Open()
 	current := b.term.Load()
 	<-current.allRead
@@ -126,7 +126,7 @@ func TestRunThatIsDoneOnTheOtherSideOfASplitStaysDone(t *testing.T) {
 	a.finish(task)
 
 	a.End()
-	a.cfg.Cache.Follow(term, b.cfg.Cache.Addr())
+	a.cache().Follow(term, b.cache().Addr())
 	<-end.committed
 	rec, _, err := b.Read(named("1"))
 	if err != nil || rec.State != flowapi.Done || rec.Pages == 0 {
@@ -152,12 +152,12 @@ func TestSignalOnTheOtherSideOfASplitIsReportedAsLost(t *testing.T) {
 	})
 	a.start("1")
 
-	term := cache.Reign{Epoch: 2, Instance: b.cfg.Cache.Instance()}
-	b.must(b.cfg.Cache.Promote(term))
+	term := cache.Reign{Epoch: 2, Instance: b.cache().Instance()}
+	b.must(b.cache().Promote(term))
 	a.must(a.Send(t.Context(), flowapi.Signal{Workflow: "w", ID: "1", Name: "paid", Key: "k"}))
 	a.start("2")
 	a.End()
-	a.cfg.Cache.Follow(term, b.cfg.Cache.Addr())
+	a.cache().Follow(term, b.cache().Addr())
 
 	for range 2 { // Each side reports the loss.
 		select {

@@ -25,7 +25,7 @@ func TestEvictedRunIsNotStartedAgain(t *testing.T) {
 		end(fmt.Sprint(n), flowapi.Report{Op: flowapi.OpComplete})
 	}
 
-	if a.cfg.Cache.Status().Caches[0].Forgets {
+	if a.cache().Status().Caches[0].Forgets {
 		t.Error("the cache says that it forgets ids, although it has archived all runs")
 	}
 

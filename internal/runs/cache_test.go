@@ -54,7 +54,7 @@ func TestRemovedRunStaysRemoved(t *testing.T) {
 	a.report(task, flowapi.Report{Op: flowapi.OpBegin, Step: "a#1"})
 	term := a.current()
 	term.mu.Lock()
-	a.must(a.store.named.Remove(t.Context(), "flow/w/1"))
+	a.must(a.entries().Remove(t.Context(), "flow/w/1"))
 	term.mu.Unlock()
 	a.report(task, flowapi.Report{Op: flowapi.OpComplete, Step: "a#1"})
 	if a.report(task, flowapi.Report{Op: flowapi.OpBegin, Step: "b#1"}) || a.state("1") != "" {
@@ -78,8 +78,8 @@ func TestImportInAnyOrder(t *testing.T) {
 	to.work(flowapi.Workflow{Name: "w"})
 	<-to.tasks
 	for _, key := range []string{"flow-part/1/w/early", "flow/w/early", "flow/w/late", "flow-part/1/w/late"} {
-		e, _ := from.store.named.Message(key)
-		to.must(to.store.named.PutInFlight(t.Context(), key, e.Value))
+		e, _ := from.entries().Message(key)
+		to.must(to.entries().PutInFlight(t.Context(), key, e.Value))
 		term.reconcile()
 	}
 	if page, _ := to.store.get("flow-part/1/w/early"); page.State != codec.InFlight {
@@ -154,7 +154,7 @@ func TestBusyWorkflowLeavesAQuietOneItsShare(t *testing.T) {
 					_, err := s.store.write(codec.Envelope{ID: fmt.Sprint(workflow, n), Workflow: workflow}, false)
 					s.must(err)
 				}
-				s.must(s.cfg.Cache.HeldOrAlone(t.Context(), s.cfg.Cache.Pos()))
+				s.must(s.cache().HeldOrAlone(t.Context(), s.cache().Pos()))
 			}
 			finish(a, "quiet", 0, 8)
 			finish(a, "busy", 0, 100)
@@ -166,7 +166,7 @@ func TestBusyWorkflowLeavesAQuietOneItsShare(t *testing.T) {
 					t.Errorf("quiet%d is known: %v", n, known)
 				}
 			}
-			if n := b.store.named.Len(); n != 40 || !b.store.has("busy170") {
+			if n := b.entries().Len(); n != 40 || !b.store.has("busy170") {
 				t.Errorf("the cache has %d entries, and not the 30 newest of the busy workflow", n)
 			}
 		})
@@ -194,7 +194,7 @@ func TestScheduleThatTheMasterLacksIsAProblem(t *testing.T) {
 		}
 	}
 	term.mu.Lock()
-	b.must(b.store.named.Remove(t.Context(), cursorPrefix+"report"))
+	b.must(b.entries().Remove(t.Context(), cursorPrefix+"report"))
 	term.mu.Unlock()
 	if term.tick(); strings.Contains(problems(), "report") || b.store.has(cursorPrefix+"report") {
 		t.Errorf("after the remedy the problems are %s", problems())
@@ -226,7 +226,7 @@ func TestRemovedRunDoesNotStartBesideItsStep(t *testing.T) {
 	a.report(task, flowapi.Report{Op: flowapi.OpBegin, Step: "a#1"})
 	term := a.current()
 	term.mu.Lock()
-	a.must(a.store.named.Remove(t.Context(), "flow/w/1"))
+	a.must(a.entries().Remove(t.Context(), "flow/w/1"))
 	term.mu.Unlock()
 	if err := a.Start(t.Context(), named("1")); !strings.Contains(fmt.Sprint(err), "twice at once") {
 		t.Errorf("while the step is in progress, Start returns %v", err)

@@ -84,7 +84,7 @@ func TestRemovedChildWithAnAliasFailsItsParent(t *testing.T) {
 		time.Sleep(time.Second)
 		removal, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_ = l.master().store.named.Remove(removal, keyOf(child)) // a lab has no slave that could confirm it
+		_ = l.master().entries().Remove(removal, keyOf(child)) // a lab has no slave that could confirm it
 		l.expectAfterAWhile(parent, flowapi.Failed)
 	})
 }

@@ -81,7 +81,7 @@ func TestParentThatIsStartedAnewWithAnotherInputGetsANewChild(t *testing.T) {
 			l := newLab(t, 1, nil, child, flow.Define("w", child.Call))
 			l.start("1")
 			time.Sleep(after)
-			l.succeed(l.master().store.named.Remove(t.Context(), "flow/w/1"))
+			l.succeed(l.master().entries().Remove(t.Context(), "flow/w/1"))
 			l.start("7")
 			l.expect(&ledger{}, "done 7", "")
 		})

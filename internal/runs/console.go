@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
@@ -91,13 +91,13 @@ func (e *Engine) walkRuns(ctx context.Context, q flowapi.RunQuery, visit func(*c
 
 	isWanted := func(key string) bool { return strings.HasPrefix(key, prefix) }
 	var m codec.Envelope
-	read := func(entry *cache.Entry) {
+	read := func(entry *cachetypes.Entry) {
 		m, _ = codec.Decode(entry.Value) // a value that is no message has no header, so visit skips it
 		visit(&m)
 	}
 
 	if q.Phase != "" || (&Header{State: q.State}).pinned() {
-		e.store.named.WalkInFlight("", func(entry *cache.Entry) bool {
+		e.store.named.WalkInFlight("", func(entry *cachetypes.Entry) bool {
 			if isWanted(entry.Key) {
 				read(entry)
 			}

@@ -21,7 +21,7 @@ func BenchmarkRun(b *testing.B) {
 	must(err)
 	defer func() { _ = c.Close() }()
 	must(c.Promote(cache.Reign{Epoch: 1, Instance: c.Instance()}))
-	e, _ := New(Config{Cache: c, Master: func() bool { return true }, Other: func() string { return "" }})
+	e := newOn(c, Config{Master: func() bool { return true }, Other: func() string { return "" }})
 	e.store.awaitCommit = func(context.Context, cache.Pos) error { return nil }
 	e.Open()
 	defer e.End()

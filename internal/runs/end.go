@@ -1,7 +1,7 @@
 package runs
 
 import (
-	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
@@ -94,7 +94,7 @@ func (t *term) commitEnds() {
 
 	for more := true; more; {
 		var count int
-		err := t.commitFrom(t.ctx, func() (cache.Pos, error) {
+		err := t.commitFrom(t.ctx, func() (cachetypes.Pos, error) {
 			t.mu.Lock()
 			defer t.mu.Unlock()
 			count = len(t.uncommittedEnds)

@@ -20,7 +20,7 @@ func TestWaitDoesNotReturnACancelThatIsNotCommitted(t *testing.T) {
 	if o, err := b.Wait(t.Context(), named("2")); o.State != flowapi.Cancelled {
 		t.Fatalf("a committed cancel on the slave: %+v, %v", o, err)
 	}
-	b.cfg.Cache.Release()
+	b.cache().Release()
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
 	if a.Cancel(over, named("1")) == nil {

@@ -19,16 +19,15 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/meter"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
-	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
 const (
@@ -39,12 +38,16 @@ const (
 
 // Config has what the engine needs of its instance.
 type Config struct {
-	Cache    *cache.Cache
-	Profiler *profiler.Profiler // receives the steps, for its plugins; may be nil
-	Counter  meter.Counter      // counts the runs and steps for the profile; may be nil
-	Instance string             // name of this instance
-	Master   func() bool        // reports whether this instance is surely master now
-	Other    func() string      // returns the name of the master if that is another instance
+	Cache   Cache
+	Entries Entries // the default cache
+	// Spec returns the settings of the default cache. It may be nil if that has no limit of entries, and replicates all.
+	Spec func() Spec
+	// Spans returns the source of the spans of a new term. It may be nil.
+	Spans    func() SpanSource
+	Counter  meter.Counter // counts the runs and steps for the profile; may be nil
+	Instance string        // name of this instance
+	Master   func() bool   // reports whether this instance is surely master now
+	Other    func() string // returns the name of the master if that is another instance
 	// ReportedBefore returns the ids of the reported messages that have been in progress since before the given time.
 	// It may be nil.
 	ReportedBefore func(time.Time) []string
@@ -66,8 +69,12 @@ type Engine struct {
 }
 
 // New returns an engine without a term.
-func New(cfg Config) (*Engine, error) {
-	named, err := cfg.Cache.Named(cache.DefaultName)
+func New(cfg Config) *Engine {
+	if cfg.Spec == nil {
+		cfg.Spec = func() Spec { return Spec{} }
+	}
+
+	named := cfg.Entries
 	get := func(key string) (codec.Envelope, bool) {
 		e, _ := named.Message(key)
 		envelope, err := codec.Decode(e.Value) // A missing entry has no value.
@@ -76,7 +83,7 @@ func New(cfg Config) (*Engine, error) {
 	}
 
 	s := store{named, get, named.Write, cfg.Cache.HeldOrAlone, cfg.Cache.Archive()}
-	return &Engine{cfg: cfg, store: s}, err
+	return &Engine{cfg: cfg, store: s}
 }
 
 // Open begins a term. Call it once the cache is writable, and work is allowed.
@@ -134,11 +141,11 @@ func (e *Engine) awaitTerm(ctx context.Context) (*term, error) {
 		}
 		if other := e.cfg.Other(); other != "" {
 			return nil, apierror.New(admin.KindNotMaster, "this instance is not master, "+other+" is",
-				"call it on the master", cache.ErrNotMaster)
+				"call it on the master", cachetypes.ErrNotMaster)
 		}
 		if !timing.Sleep(ctx, pollEvery) {
 			return nil, apierror.New(admin.KindNotMaster, "this instance is not master, and no master is known",
-				apierror.SeeStatus(e.cfg.Target), errors.Join(cache.ErrNotMaster, ctx.Err()))
+				apierror.SeeStatus(e.cfg.Target), errors.Join(cachetypes.ErrNotMaster, ctx.Err()))
 		}
 	}
 }
@@ -270,13 +277,13 @@ func (cfg *Config) toAPIError(err error) error {
 	switch {
 	case err == nil, errors.As(err, new(*admin.Error)):
 		return err
-	case errors.Is(err, cache.ErrNotMaster), errors.Is(err, cache.ErrClosed):
+	case errors.Is(err, cachetypes.ErrNotMaster), errors.Is(err, cachetypes.ErrClosed):
 		return apierror.New(admin.KindNotMaster, "mastership has ended, and the change may not be committed",
-			"repeat it on the next master", errors.Join(err, cache.ErrNotMaster))
-	case errors.Is(err, cache.ErrNoMemory):
+			"repeat it on the next master", errors.Join(err, cachetypes.ErrNotMaster))
+	case errors.Is(err, cachetypes.ErrNoMemory):
 		return apierror.New(admin.KindFull, "the cache has no memory for another run, because unfinished ones need "+
 			"room to grow", "try again later, or raise failover.cache.max.bytes", err)
-	case errors.Is(err, cache.ErrFull):
+	case errors.Is(err, cachetypes.ErrFull):
 		return apierror.New(admin.KindFull, "the cache has no room for another run",
 			"try again later, or raise failover.cache.max.in.flight", err)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/escape"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
@@ -39,9 +39,9 @@ func (cfg *Config) stalledFinding(err error) *finding.Draft {
 
 	d := problem("", "Workflows stand still, because %q cannot save their progress: %s.", cfg.Instance, cause)
 	switch {
-	case errors.Is(err, cache.ErrNoMemory):
+	case errors.Is(err, cachetypes.ErrNoMemory):
 		d.With(cfg.Install.DoubleCache)
-	case errors.Is(err, cache.ErrNoReplica):
+	case errors.Is(err, cachetypes.ErrNoReplica):
 		d.Remedy("The progress has to reach a second machine. Start the instance on each slave where it is stopped.").
 			With(cfg.Install.Control("that slave", "start")).
 			Remedy("See which slaves are connected, and how far they are behind.").
@@ -78,9 +78,9 @@ func (cfg *Config) admitRun(why *admin.Error) finding.Part {
 	return func(d *finding.Draft) {
 		const limit = "failover.cache.max.in.flight"
 		switch in := &cfg.Install; {
-		case errors.Is(why, cache.ErrNoMemory):
+		case errors.Is(why, cachetypes.ErrNoMemory):
 			in.DoubleCache(d)
-		case errors.Is(why, cache.ErrFull):
+		case errors.Is(why, cachetypes.ErrFull):
 			d.Remedy("To allow twice as many, set %v on each machine.", in.Value(limit, 2*in.MaxInFlight)).
 				With(in.Restart(finding.EachMachine))
 		default:

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
@@ -75,11 +74,11 @@ func (e *Engine) forward(ctx context.Context, r request) error {
 	}
 
 	if errors.Is(err, cachetypes.ErrNoCalls) {
-		return apierror.New(admin.KindNotMaster, err.Error(), "run it on the master", err, cache.ErrNotMaster)
+		return apierror.New(admin.KindNotMaster, err.Error(), "run it on the master", err, cachetypes.ErrNotMaster)
 	}
 	if err = cmp.Or(err, json.Unmarshal(b, &p)); err != nil {
 		return apierror.New(admin.KindNotMaster, "no master has confirmed the request: "+err.Error(),
-			"repeat it, and "+apierror.SeeStatus(e.cfg.Target), err, cache.ErrNotMaster)
+			"repeat it, and "+apierror.SeeStatus(e.cfg.Target), err, cachetypes.ErrNotMaster)
 	}
 	return apierror.New(p.Kind, p.Detail, p.Mend)
 }
@@ -110,7 +109,7 @@ func (e *Engine) Serve(ctx context.Context, b []byte) []byte {
 func (e *Engine) serve(ctx context.Context, r request) (err error) {
 	t := e.current()
 	if t == nil {
-		return e.cfg.toAPIError(cache.ErrNotMaster)
+		return e.cfg.toAPIError(cachetypes.ErrNotMaster)
 	}
 
 	if r.Cancel != nil {

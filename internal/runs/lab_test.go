@@ -109,7 +109,7 @@ func (l *lab) master() *Engine {
 func (l *lab) depose() {
 	l.master().End()
 	time.Sleep(time.Millisecond)
-	_ = l.master().cfg.Cache.Close()
+	_ = l.master().cache().Close()
 }
 
 func (l *lab) elect() {
@@ -124,7 +124,7 @@ func (l *lab) elect() {
 	if err != nil || c.Promote(cache.Reign{Epoch: uint64(l.writes + 1), Instance: c.Instance()}) != nil {
 		panic(err)
 	}
-	e, _ := New(Config{Cache: c, Master: func() bool { return true }, Other: func() string { return "" }})
+	e := newOn(c, Config{Master: func() bool { return true }, Other: func() string { return "" }})
 	put, dead := e.store.put, false
 	isolated := false
 	for _, w := range l.log {

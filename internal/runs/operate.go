@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
@@ -146,7 +146,7 @@ func (e *Engine) operate(ctx context.Context, n flowapi.Run, change func(*term, 
 	rec, err := t.newestRecord(keyOf(n))
 	switch {
 	case t.ctx.Err() != nil:
-		err = e.cfg.toAPIError(cache.ErrNotMaster)
+		err = e.cfg.toAPIError(cachetypes.ErrNotMaster)
 	case err != nil:
 		err = e.cfg.toAPIError(err)
 	case rec == nil:

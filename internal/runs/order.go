@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
@@ -106,7 +106,7 @@ func (t *term) checkLaneRoom(n flowapi.Run, parent string) error {
 			l.Len(), l.key),
 		t.cfg.Target.Sprintf("try again later; on the master, %s names the run that they wait for",
 			shell.Interlok("messages ls --phase queued --workflow", q.name)),
-		cache.ErrFull)
+		cachetypes.ErrFull)
 }
 
 // takeLastPlace records in the header of a run that is started or retried that it comes after all others with its key.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 )
 
 // This file builds the graph of which runs wait for which other runs. order_cycles.go searches that graph for cycles.
@@ -33,7 +33,7 @@ type waiter struct {
 // progress is what the search has read from the record of a run.
 type progress struct {
 	isRead bool
-	saved  cache.Pos // This was the position of the run's last write.
+	saved  cachetypes.Pos // This was the position of the run's last write.
 
 	childKeys   [][]string // These are the keys of the children in each wait; see childWaits.
 	completed   []string   // These are the names of the first few steps that the run has completed.
@@ -130,7 +130,7 @@ func (t *term) waiterOf(r *run, last progress) waiter {
 }
 
 // readProgress reads the record of a run. If the record cannot be read, the run counts as waiting for nothing.
-func (s store) readProgress(r *run, saved cache.Pos) progress {
+func (s store) readProgress(r *run, saved cachetypes.Pos) progress {
 	p := progress{isRead: true, saved: saved}
 	rec, _ := s.load(r.key)
 	if rec == nil {

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
@@ -16,7 +16,7 @@ type Lines []byte
 
 // PeekJournal returns the journal of the run that a message stores, or nil if a part of it was evicted. Unlike
 // [Engine.Read], it does not change the order of eviction.
-func PeekJournal(m *codec.Envelope, blocks func() cache.Blocks) (all Lines) {
+func PeekJournal(m *codec.Envelope, blocks func() cachetypes.Blocks) (all Lines) {
 	header, tail, _ := bytes.Cut(m.Payload, []byte("\n"))
 	if !bytes.Contains(header, []byte(`"pages":`)) {
 		return tail

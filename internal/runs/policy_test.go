@@ -241,7 +241,7 @@ func TestSlotWithoutAnOpenStepIsAProblem(t *testing.T) {
 
 func TestFencedStepOfTheHooksIsNamedAndCanTimeOut(t *testing.T) {
 	a, _ := pair(t, nil)
-	p := a.cfg.Profiler
+	p := a.profiler
 	ctx, workflow, _ := p.Workflow("orders", profiler.Again()).Begin(t.Context(), "o-1")
 	defer workflow.End(nil)
 	ctx, step, _ := p.Producer("publish", profiler.Fence(), profiler.Timeout(time.Hour)).Begin(ctx, "o-1")

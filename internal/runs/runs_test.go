@@ -22,10 +22,11 @@ import (
 // side is a cache with an engine. The test plays the program.
 type side struct {
 	*Engine
-	t      *testing.T
-	mirror *mirror.Mirror
-	inSync chan struct{}
-	tasks  chan flowapi.Task
+	t        *testing.T
+	mirror   *mirror.Mirror
+	profiler *profiler.Profiler
+	inSync   chan struct{}
+	tasks    chan flowapi.Task
 }
 
 func newSide(t *testing.T, name string, change func(*cache.Config)) *side {
@@ -48,8 +49,9 @@ func newSide(t *testing.T, name string, change func(*cache.Config)) *side {
 	}
 	s.mirror, _ = mirror.New(mirror.Config{Cache: c})
 	p, _ := profiler.New(profiler.Config{Plugins: []profiler.Plugin{s.mirror}})
-	s.Engine, _ = New(Config{
-		Cache: c, Profiler: p, Instance: name,
+	s.profiler = p
+	s.Engine = newOn(c, Config{
+		Spans: plugins(p), Instance: name,
 		ReportedBefore: s.mirror.Deliveries().(messages.Keeper).Ledger().ReportedBefore,
 		Master:         func() bool { return true }, Other: func() string { return "" },
 	})
@@ -69,11 +71,11 @@ func pair(t *testing.T, change func(*cache.Config)) (a, b *side) {
 }
 
 func (s *side) lead(epoch uint64, slave *side) {
-	reign := cache.Reign{Epoch: epoch, Instance: s.cfg.Cache.Instance()}
-	s.must(s.cfg.Cache.Promote(reign))
+	reign := cache.Reign{Epoch: epoch, Instance: s.cache().Instance()}
+	s.must(s.cache().Promote(reign))
 	slave.End()
-	slave.cfg.Cache.Release()
-	slave.cfg.Cache.Follow(reign, s.cfg.Cache.Addr())
+	slave.cache().Release()
+	slave.cache().Follow(reign, s.cache().Addr())
 	<-s.inSync
 	s.Open()
 }
@@ -164,13 +166,13 @@ func TestLongRunCostsInProportion(t *testing.T) {
 	})
 	a.work(flowapi.Workflow{Name: "w"})
 	cost := func(id string, steps int) uint64 {
-		before := a.cfg.Cache.Status().Counters.BytesSent
+		before := a.cache().Status().Counters.BytesSent
 		a.start(id)
 		task := <-a.tasks
 		for n := range steps {
 			a.step(task, fmt.Sprint("s#", n+1), `"some result"`)
 		}
-		return a.cfg.Cache.Status().Counters.BytesSent - before
+		return a.cache().Status().Counters.BytesSent - before
 	}
 	if short, long := cost("short", 100), cost("long", 1000); long > 13*short {
 		t.Errorf("100 steps cost %d bytes, and 1000 cost %d", short, long)
@@ -184,7 +186,7 @@ func TestLongRunCostsInProportion(t *testing.T) {
 		b.finish(task)
 		_, _ = b.Wait(t.Context(), named(task.ID))
 	}
-	if keys := b.store.named.InFlightKeys(); steps != 1100 || len(keys) > 0 {
+	if keys := b.entries().InFlightKeys(); steps != 1100 || len(keys) > 0 {
 		t.Errorf("the successor has %d steps; still in flight: %q", steps, keys)
 	}
 }
@@ -290,7 +292,7 @@ func TestRetryWaitsForTheStepOfACancelledRun(t *testing.T) {
 func TestHooksLeaveRunsAlone(t *testing.T) {
 	a, _ := pair(t, nil)
 	a.start("1")
-	p := a.cfg.Profiler
+	p := a.profiler
 	_ = p.Workflow("w").Do(t.Context(), "flow/w/1", func(context.Context) error { return nil })
 	a.must(p.Flush(t.Context()))
 	err := a.mirror.Settle("flow/w/1", mirror.Done)

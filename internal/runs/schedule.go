@@ -108,7 +108,7 @@ func (t *term) startDue(q *queue, now time.Time) {
 
 	// Write the cursor if it has changed, or often enough that it is not evicted. In a small cache, that is whenever a
 	// quarter of its entries may have been replaced.
-	records := min(cursorRecords, cmp.Or(t.store.named.Spec().MaxEntries/4, cursorRecords))
+	records := min(cursorRecords, cmp.Or(t.cfg.Spec().MaxEntries/4, cursorRecords))
 	aged := now.Sub(s.stored).Abs() > cursorEvery || t.cfg.Cache.Pos().N > s.record+uint64(records)
 	if aged || !s.next.Equal(before) {
 		t.writeCursor(q, now)

@@ -157,7 +157,7 @@ func TestOperatorsAndChildren(t *testing.T) {
 		},
 		"the child is removed": func(ctx context.Context, l *lab, s *ledger) error {
 			defer l.expect(s, "failed the run has failed: it was removed", "")
-			return l.master().store.named.Remove(ctx, keyOf(named(child)))
+			return l.master().entries().Remove(ctx, keyOf(named(child)))
 		},
 		"the child is removed as its master dies": func(_ context.Context, l *lab, s *ledger) error {
 			l.mu.Lock()
@@ -184,7 +184,7 @@ func TestOperatorsAndChildren(t *testing.T) {
 			defer l.expect(s, "done 7", "a#1")
 			defer l.start("0")
 			l.outcome()
-			return l.master().store.named.Remove(ctx, "flow/w/1")
+			return l.master().entries().Remove(ctx, "flow/w/1")
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {

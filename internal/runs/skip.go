@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
@@ -19,7 +19,7 @@ type Skipping struct{ *Engine }
 
 // OpenSkipping begins the term of an engine whose cache does not run. Each write counts as committed.
 func (e *Engine) OpenSkipping() Skipping {
-	e.store.awaitCommit = func(context.Context, cache.Pos) error { return nil }
+	e.store.awaitCommit = func(context.Context, cachetypes.Pos) error { return nil }
 	e.cfg.exactPauses = true
 	e.Open()
 	return Skipping{e}

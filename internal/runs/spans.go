@@ -10,37 +10,46 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/meter"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
-	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// maxNames limits how many names of workflows and steps the plugins see, because a step's name may contain an id.
-const maxNames = 4096
+// SpanKind says what a span measures.
+type SpanKind int
+
+// These are the kinds of spans.
+const (
+	RunSpan SpanKind = iota
+	StepSpan
+)
+
+// SpanSource reports to the plugins of a profiler that a run or a step begins. key is the key of the run. It returns the
+// context for the steps of a run, and the function that reports the end. The engine makes one call at a time.
+type SpanSource func(ctx context.Context, kind SpanKind, name, key string) (context.Context, EndSpan)
+
+// EndSpan reports that a run or a step has ended after this time.
+type EndSpan func(took time.Duration, err error)
 
 // spans reports runs and steps to the profile, and to the plugins of the profiler. The plugins see all attempts of a
 // run in one term as one message.
 type spans struct {
-	profiler *profiler.Profiler
-	counter  meter.Counter
-	steps    map[spanName]*profiler.Step
+	source  SpanSource
+	counter meter.Counter
 }
 
 // newSpans returns the spans of a term. Both arguments may be nil.
-func newSpans(p *profiler.Profiler, counter meter.Counter) spans {
+func newSpans(open func() SpanSource, counter meter.Counter) spans {
 	if counter == nil {
 		counter = meter.Discard{}
 	}
-	return spans{profiler: p, counter: counter, steps: map[spanName]*profiler.Step{}}
-}
-
-type spanName struct {
-	kind profiler.Kind
-	name string
+	if open == nil {
+		return spans{counter: counter}
+	}
+	return spans{source: open(), counter: counter}
 }
 
 // span is a run or a step that has begun. The zero value has ended.
 type span struct {
-	ctx context.Context
-	profiler.Span
+	ctx     context.Context
+	endSpan EndSpan // It is nil without plugins.
 
 	counter meter.Counter
 	name    meter.Name
@@ -50,7 +59,7 @@ type span struct {
 
 // beginRun reports the start of the run with this key. first is the result of [firstAttempt].
 func (s *spans) beginRun(workflow, key string, first time.Time) span {
-	sp := s.begin(context.Background(), profiler.Workflow, workflow, key)
+	sp := s.begin(context.Background(), RunSpan, workflow, key)
 	sp.name = meter.OfWorkflow(workflow)
 	sp.began = cmp.Or(first, sp.began)
 	return sp
@@ -58,7 +67,7 @@ func (s *spans) beginRun(workflow, key string, first time.Time) span {
 
 // beginStep reports the start of a step of the run with this span and key.
 func (s *spans) beginStep(run *span, name, key string) span {
-	sp := s.begin(run.ctx, profiler.Producer, name, key)
+	sp := s.begin(run.ctx, StepSpan, name, key)
 	sp.name = meter.OfStep(run.name.Workflow, escape.Text(name, ""), record.Producer)
 	return sp
 }
@@ -72,17 +81,13 @@ func (s *spans) skip(n flowapi.Run) {
 }
 
 // begin reports the start of a run or a step to the plugins. key is the key of the run.
-func (s *spans) begin(ctx context.Context, kind profiler.Kind, name, key string) span {
-	n := spanName{kind, name}
-	if s.steps[n] == nil && len(s.steps) >= maxNames {
-		n.name = "(other)"
+func (s *spans) begin(ctx context.Context, kind SpanKind, name, key string) span {
+	sp := span{ctx: ctx, counter: s.counter}
+	if s.source != nil {
+		sp.ctx, sp.endSpan = s.source(ctx, kind, name, key)
 	}
-	if s.steps[n] == nil {
-		s.steps[n] = s.profiler.Step(kind, escape.Text(n.name, ""), profiler.Stored())
-	}
-
-	ctx, sp, _ := s.steps[n].Begin(ctx, key) // A step with Stored is never refused.
-	return span{ctx: ctx, Span: sp, counter: s.counter, began: time.Now()}
+	sp.began = time.Now()
+	return sp
 }
 
 // firstAttempt returns when a run began to work, or the zero time if it has not. A retry after its end counts anew.
@@ -113,7 +118,9 @@ func (s *span) leave(failure string) {
 		err = errors.New(failure)
 	}
 
-	s.EndAfter(time.Since(s.began), err)
+	if s.endSpan != nil {
+		s.endSpan(time.Since(s.began), err)
+	}
 	*s = span{}
 }
 

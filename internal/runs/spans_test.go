@@ -25,7 +25,7 @@ func TestTimeOfARunIncludesEarlierTerms(t *testing.T) {
 	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{times}})
 	b.must(err)
 	go func() { _ = p.Run(t.Context()) }()
-	b.cfg.Profiler = p
+	b.cfg.Spans = plugins(p)
 
 	a.start("1")
 	a.work(flowapi.Workflow{Name: "w"})

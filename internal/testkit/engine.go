@@ -31,8 +31,8 @@ type Engine struct {
 }
 
 // Open returns an engine without runs. The caller has to close it.
-func Open(cfg Config) (*Engine, error) {
-	inner, err := openLoneMaster()
+func Open(open OpenCache, cfg Config) (*Engine, error) {
+	inner, err := openLoneMaster(open)
 	if err != nil {
 		return nil, err
 	}

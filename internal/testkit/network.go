@@ -7,15 +7,17 @@ import (
 	"net/netip"
 )
 
-// noNetwork is the network of a cache that is opened and never runs. Such a cache only reads the address of its
+// NoNetwork is the network of a cache that is opened and never runs. Such a cache only reads the address of its
 // sockets, and closes them.
-type noNetwork struct{}
+type NoNetwork struct{}
 
-func (noNetwork) Listen(netip.AddrPort) (net.Listener, net.PacketConn, error) {
+// Listen returns sockets on which nothing arrives.
+func (NoNetwork) Listen(netip.AddrPort) (net.Listener, net.PacketConn, error) {
 	return noListener{}, noPackets{}, nil
 }
 
-func (noNetwork) Dial(context.Context, netip.AddrPort) (net.Conn, error) {
+// Dial fails.
+func (NoNetwork) Dial(context.Context, netip.AddrPort) (net.Conn, error) {
 	return nil, errors.ErrUnsupported
 }
 

@@ -53,8 +53,8 @@ type answer struct {
 }
 
 // Serve carries out commands until their input or ctx ends, and then closes all engines.
-func Serve(ctx context.Context, commands io.Reader, answers io.Writer) error {
-	s := &server{engines: map[string]*servedEngine{}}
+func Serve(ctx context.Context, open OpenCache, commands io.Reader, answers io.Writer) error {
+	s := &server{openCache: open, engines: map[string]*servedEngine{}}
 	defer s.running.Wait()
 
 	ctx, cancel := context.WithCancel(ctx)
@@ -104,7 +104,8 @@ func readCommands(ctx context.Context, input io.Reader, to chan<- command) error
 
 // server has the open engines, by their sockets.
 type server struct {
-	engines map[string]*servedEngine
+	openCache OpenCache
+	engines   map[string]*servedEngine
 	// running counts the engines that have not finished closing.
 	running sync.WaitGroup
 }
@@ -142,7 +143,7 @@ func (s *server) carryOut(ctx context.Context, c command) (a answer, err error) 
 
 // open starts to serve a new engine, and returns its socket once that listens.
 func (s *server) open(ctx context.Context, cfg Config) (socket string, _ error) {
-	engine, err := Open(cfg)
+	engine, err := Open(s.openCache, cfg)
 	if err != nil {
 		return "", err
 	}

@@ -60,10 +60,9 @@ func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 	m.must(err)
 	m.profiler, err = profiler.New(profiler.Config{Plugins: []profiler.Plugin{hooks}, Payload: true})
 	m.must(err)
-	engine, err := runs.New(runs.Config{
-		Cache: c, Instance: "a", Master: yes, Other: func() string { return "" },
+	engine := runs.New(runs.Config{
+		Cache: c, Entries: defaultCache(c), Instance: "a", Master: yes, Other: func() string { return "" },
 	})
-	m.must(err)
 	records := hooks.Deliveries().(ledger.Keeper).Ledger()
 	m.steps = steps.New(steps.Config{
 		Profiler:   m.profiler,
@@ -88,8 +87,7 @@ func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 	m.must(err)
 	onSlave.Ledger = onSlave.Mirror.Deliveries().(ledger.Keeper).Ledger()
 	onSlave.Notices = new(notices.Board)
-	onSlave.Runs, err = runs.New(runs.Config{Cache: slave, Instance: "b"})
-	m.must(err)
+	onSlave.Runs = runs.New(runs.Config{Cache: slave, Entries: defaultCache(slave), Instance: "b"})
 	m.slave, err = New(onSlave)
 	m.must(err)
 	var running sync.WaitGroup
@@ -505,4 +503,12 @@ func TestUnclaimed(t *testing.T) {
 			t.Errorf("%s: got %v, want %s", words, got, want)
 		}
 	}
+}
+
+func defaultCache(c *cache.Cache) *cache.Named {
+	named, err := c.Named(cache.DefaultName)
+	if err != nil {
+		panic(err)
+	}
+	return named
 }

@@ -99,8 +99,7 @@ func loneMasterWith(t *testing.T, entries []pinnedEntry) *API {
 
 	hooks, err := mirror.New(mirror.Config{Cache: c, Instance: "a"})
 	check(t, err)
-	engine, err := runs.New(runs.Config{Cache: c, Instance: "a"})
-	check(t, err)
+	engine := runs.New(runs.Config{Cache: c, Entries: defaultCache(c), Instance: "a"})
 	records := hooks.Deliveries().(ledger.Keeper).Ledger()
 	board := new(notices.Board)
 	a, err := New(Config{
