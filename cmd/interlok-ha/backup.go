@@ -18,7 +18,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
-	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
@@ -87,7 +86,7 @@ func (a *app) readBackup(
 		File:     name,
 		Entries:  b.Entries,
 		Bytes:    p.read,
-		Position: adminserver.FormatPosition(b.Pos),
+		Position: admin.FormatPosition(b.Pos),
 		Taken:    admin.Time{Time: time.UnixMilli(b.UnixMilli)},
 	}, nil
 }

@@ -18,12 +18,6 @@ type CacheLog interface {
 	WatchFrom(ctx context.Context, name string, at cache.Pos, each func([]admin.CacheChange) bool) error
 }
 
-// positionFormat is the format of [admin.CachePage].Position: the epoch and the number of a record.
-const positionFormat = "%d-%d"
-
-// FormatPosition returns a position in the log in the format of [admin.CachePage].Position.
-func FormatPosition(at cache.Pos) string { return fmt.Sprintf(positionFormat, at.Epoch, at.N) }
-
 // watcher returns the function that watches a cache from a position, or from now on if from is empty.
 func (a *api) watcher(from string) (func(context.Context, string, func([]admin.CacheChange) bool) error, error) {
 	if from == "" {
@@ -31,8 +25,8 @@ func (a *api) watcher(from string) (func(context.Context, string, func([]admin.C
 	}
 
 	var at cache.Pos
-	_, _ = fmt.Sscanf(from, positionFormat, &at.Epoch, &at.N)
-	if FormatPosition(at) != from {
+	_, _ = fmt.Sscanf(from, admin.PositionFormat, &at.Epoch, &at.N)
+	if admin.FormatPosition(at) != from {
 		return nil, admin.Usage(fmt.Sprintf("%.64q is no position", from),
 			"write the position of a listing, such as 3-1234")
 	}

@@ -80,7 +80,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Node == nil {
 		return nil, errors.New("admin: Config.Node is missing")
 	}
-	if err := CheckSocketPath(cfg.SocketPath); err != nil {
+	if err := admin.CheckSocketPath(cfg.SocketPath); err != nil {
 		return nil, err
 	}
 	s := &Server{cfg: cfg, ready: make(chan struct{}), read: readTimeout, stop: stopTimeout, look: socketEvery, allowed: sameUserOrRoot, everybody: strings.HasPrefix(cfg.SocketPath, systemRoot+"/"), counts: &tcpCounts{open: map[net.Conn]bool{}, answers: map[int]int{}, rejected: map[string]int{}}}

@@ -189,7 +189,7 @@ func TestLongSocketPath(t *testing.T) {
 	if !ok || e.Kind != admin.KindBadSocket || !strings.Contains(e.Mend, "XDG_RUNTIME_DIR") {
 		t.Errorf("got %#v, want an error that names XDG_RUNTIME_DIR", err)
 	}
-	if err := CheckSocketPath("/" + strings.Repeat("n", maxSocketPath-1)); err != nil {
+	if err := admin.CheckSocketPath("/" + strings.Repeat("n", admin.MaxSocketPath-1)); err != nil {
 		t.Errorf("a path of the greatest length: %v", err)
 	}
 }

@@ -20,24 +20,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
-// maxSocketPath is the maximum length of a Unix socket path on Linux. The BSDs allow only 103 bytes, so a
-// path can pass this limit and still fail there when the server listens.
-const maxSocketPath = 107
-
-// CheckSocketPath returns an *Error if path is too long for a Unix socket. The error says how to get a
-// shorter one. CheckSocketPath looks at no files.
-func CheckSocketPath(path string) error {
-	if path == "" {
-		return badSocket(nil, "no socket path given", "")
-	}
-	if n := len(path); n > maxSocketPath {
-		return badSocket(nil,
-			fmt.Sprintf("the socket path %s has %d bytes, the system allows %d", path, n, maxSocketPath),
-			"choose a shorter name or cluster, or set XDG_RUNTIME_DIR to a shorter folder")
-	}
-	return nil
-}
-
 // socket is a listening Unix socket, together with its file.
 type socket struct {
 	*net.UnixListener
@@ -63,7 +45,7 @@ func listenSocket(path string, everybody bool) (*socket, error) {
 	}
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
 	if err != nil {
-		return nil, badSocket(err, fmt.Sprintf("listen on %s: %v", path, admin.Cause(err)), "")
+		return nil, admin.SocketError(err, fmt.Sprintf("listen on %s: %v", path, admin.Cause(err)), "")
 	}
 	// Do not unlink the file automatically. [socket.Close] removes it, unless another process has replaced
 	// it.
@@ -76,7 +58,7 @@ func listenSocket(path string, everybody bool) (*socket, error) {
 	}
 	if err != nil {
 		l.Close()
-		return nil, badSocket(err, fmt.Sprintf("cannot set the permissions of the socket: %v", err), "")
+		return nil, admin.SocketError(err, fmt.Sprintf("cannot set the permissions of the socket: %v", err), "")
 	}
 	return s, nil
 }
@@ -224,22 +206,22 @@ func makeFolder(dir string, everybody bool) error {
 		open = 0o022
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return badSocket(err, fmt.Sprintf("cannot create the folder of the socket: %v", err),
+		return admin.SocketError(err, fmt.Sprintf("cannot create the folder of the socket: %v", err),
 			"set XDG_RUNTIME_DIR to a folder that you can write")
 	}
 	info, err := os.Lstat(dir)
 	above, aboveErr := os.Stat(filepath.Dir(dir))
 	if err := errors.Join(err, aboveErr); err != nil {
-		return badSocket(err, fmt.Sprintf("cannot inspect the folder of the socket: %v", err), "")
+		return admin.SocketError(err, fmt.Sprintf("cannot inspect the folder of the socket: %v", err), "")
 	}
 	switch uid, _, known := smallfile.Owner(info); {
 	case info.Mode()&fs.ModeSymlink != 0:
-		return badSocket(nil, fmt.Sprintf("%s is a symbolic link; the socket's folder must be a real one", dir), "remove the link")
+		return admin.SocketError(nil, fmt.Sprintf("%s is a symbolic link; the socket's folder must be a real one", dir), "remove the link")
 	case known && uid != os.Geteuid():
-		return badSocket(nil, fmt.Sprintf("the folder %s belongs to user %d", dir, uid),
+		return admin.SocketError(nil, fmt.Sprintf("the folder %s belongs to user %d", dir, uid),
 			"set XDG_RUNTIME_DIR to a folder of your own")
 	case known && smallfile.UntrustedMode(info)&open != 0:
-		return badSocket(nil, fmt.Sprintf("the folder %s is open to others (mode %#o)", dir, info.Mode().Perm()),
+		return admin.SocketError(nil, fmt.Sprintf("the folder %s is open to others (mode %#o)", dir, info.Mode().Perm()),
 			"chmod 700 "+dir)
 	}
 	return checkParent(filepath.Dir(dir), above)
@@ -251,10 +233,10 @@ func checkParent(above string, info fs.FileInfo) error {
 	uid, _, known := smallfile.Owner(info)
 	switch {
 	case known && uid != os.Geteuid() && uid != 0:
-		return badSocket(nil, fmt.Sprintf("the folder %s belongs to user %d", above, uid),
+		return admin.SocketError(nil, fmt.Sprintf("the folder %s belongs to user %d", above, uid),
 			"set XDG_RUNTIME_DIR to a folder of your own")
 	case known && info.Mode().Perm()&0o002 != 0 && info.Mode()&fs.ModeSticky == 0:
-		return badSocket(nil, fmt.Sprintf("every user can replace folders in %s (mode %#o)", above, info.Mode().Perm()),
+		return admin.SocketError(nil, fmt.Sprintf("every user can replace folders in %s (mode %#o)", above, info.Mode().Perm()),
 			"chmod o-w "+above)
 	}
 	return nil
@@ -268,11 +250,11 @@ func clearPlace(path string) error {
 		return nil // there is no file, or the attempt to listen will return the error
 	}
 	if info.Mode()&fs.ModeSocket == 0 {
-		return badSocket(nil, fmt.Sprintf("%s is there and is no socket", path), "remove it")
+		return admin.SocketError(nil, fmt.Sprintf("%s is there and is no socket", path), "remove it")
 	}
 	alive, err := admin.IsListening(path)
 	if err != nil {
-		return badSocket(err, fmt.Sprintf("find out whether a process listens on %s: %v", path, admin.Cause(err)), "")
+		return admin.SocketError(err, fmt.Sprintf("find out whether a process listens on %s: %v", path, admin.Cause(err)), "")
 	}
 	if alive {
 		return &admin.Error{Kind: admin.KindRunning, Detail: fmt.Sprintf("another process already answers on %s", path),
@@ -280,8 +262,4 @@ func clearPlace(path string) error {
 	}
 	_ = os.Remove(path) // if this fails, listening fails too
 	return nil
-}
-
-func badSocket(err error, detail, mend string) error {
-	return &admin.Error{Kind: admin.KindBadSocket, Detail: detail, Mend: mend, Err: err}
 }
