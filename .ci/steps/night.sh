@@ -5,7 +5,7 @@ step_sim() {
 	if night; then
 		go test -count=1 -v -timeout=10h ./election/internal/electiontest -seed="$FIRST_SEED" -hours=2000 -storehours=2000 \
 			-losshours=48 -oddhours=50 -handovers=5000 -failovers=10000 -coldstarts=10000 | grep -v '^=== '
-		go test -count=1 -v -timeout=10h ./internal/position/positiontest -seed="$FIRST_SEED" -runs=200 |
+		go test -count=1 -v -timeout=10h ./instance/internal/position/positiontest -seed="$FIRST_SEED" -runs=200 |
 			grep -v '^=== '
 		go test -count=1 ./instance/internal/work -run=TestOneCommandRuns -seeds=1000
 	else
@@ -37,7 +37,7 @@ step_mutate() { env -u SYSTEM_TESTS -u THOROUGH_TESTS go run ./test/mutate -muta
 
 step_cover() {
 	local package total
-	for package in ./election ./internal/position; do
+	for package in ./election ./instance/internal/position; do
 		go test -coverprofile="$tmp/cover" "$package"
 		total=$(go tool cover -func="$tmp/cover" | awk '/^total:/ { sub("%", "", $3); print $3 }')
 		echo "$package: $total% of statements"

@@ -18,7 +18,7 @@ func TestRulesListed(t *testing.T) {
 		return string(b)
 	}
 	rules := regexp.MustCompile(`(?m)^\t// .*\n\tRule(\w+)`).FindAllStringSubmatch(read("rules.go"), -1)
-	protocol := read("../../docs/dev/PROTOCOL.md")
+	protocol := read("../../../docs/dev/PROTOCOL.md")
 	listed := regexp.MustCompile("\\bP(\\d+)\\s`([a-z]+)`").FindAllStringSubmatch(protocol, -1)
 	shown := read("positiontest/rules_test.go")
 	if len(rules) < 10 || len(rules) != len(listed) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/position"
+	"github.com/interlok-ha/interlok-ha/instance/internal/position"
 	"github.com/interlok-ha/interlok-ha/internal/simtest"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/position"
+	"github.com/interlok-ha/interlok-ha/instance/internal/position"
 	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
