@@ -9,8 +9,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/testdata/ping33"
 	"github.com/interlok-ha/interlok-ha/instance/testdata/position"
-	"github.com/interlok-ha/interlok-ha/internal/ping33"
 )
 
 var _ failover.Machine = (*position.Machine)(nil)

@@ -8,10 +8,10 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/ping33"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
-	"github.com/interlok-ha/interlok-ha/internal/ping33"
 )
 
 // Compare compares the copies that all instances have of a cache. The result also lists the instances that

@@ -7,7 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/ping33"
+	"github.com/interlok-ha/interlok-ha/instance/internal/ping33"
 )
 
 // JavaMonitor is how often a Java instance checks whether it has to become master.

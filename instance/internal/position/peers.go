@@ -10,7 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/ping33"
+	"github.com/interlok-ha/interlok-ha/instance/internal/ping33"
 )
 
 // maxPeers is how many other instances are remembered. Without this limit, forged pings could fill the

@@ -10,7 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/ping33"
+	"github.com/interlok-ha/interlok-ha/instance/internal/ping33"
 )
 
 const sec = time.Second

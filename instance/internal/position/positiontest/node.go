@@ -6,8 +6,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/ping33"
 	"github.com/interlok-ha/interlok-ha/instance/internal/position"
-	"github.com/interlok-ha/interlok-ha/internal/ping33"
 )
 
 // stopWithin is the longest that work takes to end in its own time.
