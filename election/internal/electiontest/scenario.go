@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
-	"github.com/interlok-ha/interlok-ha/internal/dbvote"
+	"github.com/interlok-ha/interlok-ha/instance/testdata/dbvote"
 )
 
 // Scenario is one run: who takes part, over which network, and what happens.

@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/instance/testdata/dbvote"
 	"github.com/interlok-ha/interlok-ha/internal/clone"
-	"github.com/interlok-ha/interlok-ha/internal/dbvote"
 	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/test/lab"
