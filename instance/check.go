@@ -10,10 +10,10 @@ import (
 	"syscall"
 
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/instance/internal/adminserver"
 	"github.com/interlok-ha/interlok-ha/instance/internal/endpoint"
 	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
 	"github.com/interlok-ha/interlok-ha/internal/mcast"
 	"github.com/interlok-ha/interlok-ha/internal/setting"
 	"github.com/interlok-ha/interlok-ha/internal/shell"

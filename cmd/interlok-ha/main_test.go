@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/instance/testdata/adminserver"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
 	"github.com/interlok-ha/interlok-ha/test/leaks"
 	"github.com/interlok-ha/interlok-ha/test/system"
 	"github.com/rogpeppe/go-internal/testscript"

@@ -91,7 +91,7 @@ const introduction = "# HTTP API\n\n" +
 	"This page lists the [routes](#routes) and the [errors](#errors), and the fields of " +
 	"[deliveries](#deliverybegin), of a [step](#step) and of an [error](#problem). " +
 	"The fields of all other types are in " +
-	"[openapi.json](../../internal/admin/adminserver/openapi.json), which each " +
+	"[openapi.json](../../instance/internal/adminserver/openapi.json), which each " +
 	"instance serves at `/v1/openapi.json`. The Go packages [admin](../../internal/admin) and " +
 	"[flowapi](../../internal/flowapi) explain those fields: try `go doc ./internal/admin Status`. " +
 	"Later releases may add fields to the answers. " +
@@ -103,11 +103,11 @@ const introduction = "# HTTP API\n\n" +
 	"[only codes, counts and names](../../SECURITY.md#what-a-stranger-reads) |\n" +
 	"| token | a caller with the API token, which is in `failover.admin.token.file` |\n"
 
-// TestReference describes the HTTP API by internal/admin/adminserver/openapi.json, and the fields of some types by
+// TestReference describes the HTTP API by instance/internal/adminserver/openapi.json, and the fields of some types by
 // their comments in Go.
 func TestReference(t *testing.T) {
 	var api document
-	if err := json.Unmarshal([]byte(read(t, "internal/admin/adminserver/openapi.json")), &api); err != nil {
+	if err := json.Unmarshal([]byte(read(t, "instance/internal/adminserver/openapi.json")), &api); err != nil {
 		t.Fatal(err)
 	}
 	page := introduction + "\n## Routes\n"

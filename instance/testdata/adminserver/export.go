@@ -1,0 +1,14 @@
+// Package adminserver lets the tests of other folders use instance/internal/adminserver.
+package adminserver
+
+import "github.com/interlok-ha/interlok-ha/instance/internal/adminserver"
+
+type (
+	Caches = adminserver.Caches
+	Config = adminserver.Config
+	Node   = adminserver.Node
+)
+
+var (
+	New = adminserver.New
+)
