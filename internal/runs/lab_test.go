@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/cache/testdata/cachetest"
 	"github.com/interlok-ha/interlok-ha/flow"
-	"github.com/interlok-ha/interlok-ha/internal/cachetest"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
