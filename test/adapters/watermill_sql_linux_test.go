@@ -12,10 +12,10 @@ import (
 	"github.com/ThreeDotsLabs/watermill/message"
 	_ "github.com/jackc/pgx/v5/stdlib"
 
-	"github.com/interlok-ha/interlok-ha/internal/witnesstest"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
 	"github.com/interlok-ha/interlok-ha/profiler/watermill"
+	"github.com/interlok-ha/interlok-ha/witness/testdata/witnesstest"
 )
 
 // Each case books an order. Its master ends between the end of the handler and the ack, and the next master receives

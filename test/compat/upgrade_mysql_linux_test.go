@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/witnesstest"
 	"github.com/interlok-ha/interlok-ha/test/lab"
+	"github.com/interlok-ha/interlok-ha/witness/testdata/witnesstest"
 )
 
 // UPGRADE(0.14.0): That release accepts a URL for MySQL that neither verifies the server nor declines that.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/register"
-	"github.com/interlok-ha/interlok-ha/internal/witnesstest"
 	"github.com/interlok-ha/interlok-ha/test/system"
 	"github.com/interlok-ha/interlok-ha/witness"
+	"github.com/interlok-ha/interlok-ha/witness/internal/witnesstest"
 )
 
 func mustRead(t *testing.T, s *Store) witness.State {

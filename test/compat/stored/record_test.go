@@ -18,9 +18,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/clone"
-	"github.com/interlok-ha/interlok-ha/internal/witnesstest"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/machine"
+	"github.com/interlok-ha/interlok-ha/witness/testdata/witnesstest"
 )
 
 var recordInto = flag.String("record", "", "the folder for a new recording; record.sh sets this")
