@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apierror"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apierror"
 	"github.com/interlok-ha/interlok-ha/internal/announce"
-	"github.com/interlok-ha/interlok-ha/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
