@@ -14,7 +14,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
-	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
+	"github.com/interlok-ha/interlok-ha/internal/admin/cacheentry"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
+	"github.com/interlok-ha/interlok-ha/internal/admin/cacheentry"
 )
 
 func TestPrefixFilterSelectsWholeLinesByTheirRawKeys(t *testing.T) {
