@@ -16,7 +16,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
-	"github.com/interlok-ha/interlok-ha/internal/promtext"
+	"github.com/interlok-ha/interlok-ha/internal/admin/promtext"
 )
 
 // api answers the HTTP requests to one listener. Each listener has an api of its own with its own limits, so

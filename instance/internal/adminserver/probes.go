@@ -8,8 +8,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
+	"github.com/interlok-ha/interlok-ha/internal/admin/promtext"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
-	"github.com/interlok-ha/interlok-ha/internal/promtext"
 )
 
 //go:embed openapi.json

@@ -3,7 +3,7 @@ package diagnose
 import (
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/promtext"
+	"github.com/interlok-ha/interlok-ha/internal/admin/promtext"
 )
 
 // This file measures outages for the history and the metrics. They count from the first failed health check, whereas

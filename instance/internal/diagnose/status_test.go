@@ -13,8 +13,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/promtext"
 	"github.com/interlok-ha/interlok-ha/internal/announce"
-	"github.com/interlok-ha/interlok-ha/internal/promtext"
 	"github.com/interlok-ha/interlok-ha/internal/vip"
 )
 

@@ -3,8 +3,8 @@ package profile
 import (
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/admin/promtext"
 	"github.com/interlok-ha/interlok-ha/internal/message/meter"
-	"github.com/interlok-ha/interlok-ha/internal/promtext"
 )
 
 // bucketBounds has the upper bounds of the buckets in the metrics. A last bucket has no bound.
