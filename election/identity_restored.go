@@ -6,7 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/announce"
 )
 
 // A state directory that was restored from a snapshot lacks records that it had acknowledged, and cannot detect that by

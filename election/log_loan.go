@@ -5,7 +5,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/announce"
 )
 
 // A voter without a copy of the cache, such as a witness, cannot acknowledge records. It can lend its votes to the

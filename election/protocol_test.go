@@ -74,7 +74,7 @@ func TestSectionsExist(t *testing.T) {
 		sections[m[1]] = true
 	}
 	cited := map[string]bool{}
-	for _, dir := range []string{"../heartbeat", "../internal/announce", "../instance/internal/ping33", "."} {
+	for _, dir := range []string{"../heartbeat", "../internal/election/announce", "../instance/internal/ping33", "."} {
 		err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 			if err != nil || filepath.Ext(path) != ".go" {
 				return err

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/announce"
 )
 
 // The last term had the epoch 7, so the claim has the next one.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/announce"
 )
 
 // A silent or stopping voter stays listed unless a spare replaces it. "2 of abc" is a quorum of 2 of the voters a, b

@@ -9,7 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/announce"
 )
 
 var someLoan = election.Loan{Known: true, To: announce.Machine{Node: [4]byte{1, 2, 3, 4}, Mark: 0x0506}}

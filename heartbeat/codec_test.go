@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/announce"
 )
 
 func codec(t testing.TB, cluster string, generation uint64, keys ...Key) *Codec {

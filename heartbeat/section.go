@@ -1,7 +1,7 @@
 package heartbeat
 
 import (
-	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/announce"
 	"github.com/interlok-ha/interlok-ha/internal/release"
 )
 

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/announce"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 

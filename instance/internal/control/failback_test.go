@@ -12,7 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/announce"
 )
 
 // TestFailbackWaits: only the preferred machine gets the role back, not the one that is next

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/announce"
 	"github.com/interlok-ha/interlok-ha/internal/register"
 	"github.com/interlok-ha/interlok-ha/witness"
 )

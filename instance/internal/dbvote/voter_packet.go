@@ -4,7 +4,7 @@ import (
 	"encoding/hex"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/announce"
 )
 
 // packet builds the heartbeat that the witness would send if it were an instance.

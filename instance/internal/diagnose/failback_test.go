@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/announce"
 )
 
 // withUnsyncedPreferred makes the instance a the master. A failback to the preferred instance b has been due for an

@@ -6,7 +6,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/announce"
 )
 
 // TestReasonsAsSent: an earlier release says by flags alone why it cannot take over.

@@ -6,7 +6,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/announce"
 )
 
 // The election learns only with the next heartbeat that the command runs. Until then the instance lacks nothing.
