@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/backoff"
+	"github.com/interlok-ha/interlok-ha/internal/election/backoff"
 	"github.com/interlok-ha/interlok-ha/internal/schemes"
 )
 
