@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/pauses"
+	"github.com/interlok-ha/interlok-ha/internal/election/pauses"
 )
 
 // This file measures the silences that end a term needlessly, because the master was alive and is back soon after. The

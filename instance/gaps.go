@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/internal/pauses"
+	"github.com/interlok-ha/interlok-ha/internal/election/pauses"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/pauses"
+	"github.com/interlok-ha/interlok-ha/internal/election/pauses"
 )
 
 // leaseRow matches a row of the table of leases: the delay, the retries, the lack of a quorum, and the pause.

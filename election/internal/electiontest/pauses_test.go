@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/pauses"
+	"github.com/interlok-ha/interlok-ha/internal/election/pauses"
 )
 
 func TestNeedlessEndOfATermIsMeasured(t *testing.T) {

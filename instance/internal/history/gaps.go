@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
-	"github.com/interlok-ha/interlok-ha/internal/pauses"
+	"github.com/interlok-ha/interlok-ha/internal/election/pauses"
 )
 
 // gapAdviceLasts is how long the status reports a gap in the heartbeats that has caused a needless restart.
