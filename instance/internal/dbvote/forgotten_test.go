@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/register"
+	"github.com/interlok-ha/interlok-ha/internal/election/register"
 )
 
 func TestForgottenWritesAreNoticed(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/register"
+	"github.com/interlok-ha/interlok-ha/internal/election/register"
 	"github.com/interlok-ha/interlok-ha/internal/schemes"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
-	"github.com/interlok-ha/interlok-ha/internal/register"
+	"github.com/interlok-ha/interlok-ha/internal/election/register"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/witness"
 )

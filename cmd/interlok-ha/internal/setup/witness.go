@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/instance"
-	"github.com/interlok-ha/interlok-ha/internal/register"
+	"github.com/interlok-ha/interlok-ha/internal/election/register"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
