@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/schemes"
+	"github.com/interlok-ha/interlok-ha/internal/election/schemes"
 )
 
 // A Driver creates one cluster's Store from a database URL. It does not connect yet.

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/election/backoff"
-	"github.com/interlok-ha/interlok-ha/internal/schemes"
+	"github.com/interlok-ha/interlok-ha/internal/election/schemes"
 )
 
 // refusingServer starts a server that speaks just enough of MySQL's protocol to negotiate TLS, and then refuses the

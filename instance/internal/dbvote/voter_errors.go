@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/election/register"
-	"github.com/interlok-ha/interlok-ha/internal/schemes"
+	"github.com/interlok-ha/interlok-ha/internal/election/schemes"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 

@@ -5,7 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 
-	"github.com/interlok-ha/interlok-ha/internal/schemes"
+	"github.com/interlok-ha/interlok-ha/internal/election/schemes"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
