@@ -9,7 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/simtest"
+	"github.com/interlok-ha/interlok-ha/internal/election/simtest"
 )
 
 // Violation is an invariant that did not hold.

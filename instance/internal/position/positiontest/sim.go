@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/position"
-	"github.com/interlok-ha/interlok-ha/internal/simtest"
+	"github.com/interlok-ha/interlok-ha/internal/election/simtest"
 )
 
 // Spec is one place for an instance: each start of it is a new instance.
