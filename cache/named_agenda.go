@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/btree"
 
-	"github.com/interlok-ha/interlok-ha/internal/agenda"
+	"github.com/interlok-ha/interlok-ha/internal/cache/agenda"
 )
 
 // agendaReader keeps the methods of [agenda.Store] out of the public API of Named.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/btree"
 
-	"github.com/interlok-ha/interlok-ha/internal/agenda"
+	"github.com/interlok-ha/interlok-ha/internal/cache/agenda"
 )
 
 // agendas has an agenda for each workflow of a table whose due messages have been requested; see package agenda. The

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
-	"github.com/interlok-ha/interlok-ha/internal/agenda"
+	"github.com/interlok-ha/interlok-ha/internal/cache/agenda"
 	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )

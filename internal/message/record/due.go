@@ -3,7 +3,7 @@ package record
 import (
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/agenda"
+	"github.com/interlok-ha/interlok-ha/internal/cache/agenda"
 )
 
 // MaxPause is the longest pause before a message is resumed again. The first one is a second, and they double.
