@@ -2,7 +2,7 @@ package cache
 
 import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
-	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
+	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 )
 
 // An amendment replaces the value of an entry, but keeps its age, its expiry and its place in the order of eviction.

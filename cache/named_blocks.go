@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
+	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 )
 
 // blockReader implements [cachetypes.BlockReader].

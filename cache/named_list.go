@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
+	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 )
 
 // Walk copies entries in batches, and releases the lock in between. These are the limits of one batch.

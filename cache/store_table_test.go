@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
+	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 	"pgregory.net/rapid"
 )
 

@@ -3,7 +3,7 @@ package admin
 import (
 	"fmt"
 
-	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
+	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 )
 
 // PositionFormat is the format of [CachePage].Position: the epoch and the number of a record.

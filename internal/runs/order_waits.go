@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
+	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 )
 
 // This file builds the graph of which runs wait for which other runs. order_cycles.go searches that graph for cycles.

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
+	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 

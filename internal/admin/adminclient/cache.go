@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
+	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 )
 
 // Backup passes a backup of all caches to read. [cache.NewBackupReader] can verify it. An instance that is not in sync

@@ -3,7 +3,7 @@ package cacheentry
 
 import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
+	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 )
 
 // Describe converts a cache entry to the form that the API returns, without the value.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/cachetypes"
+	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 )
 
 // A message is normally stored under its id. This file has the other keys.
