@@ -4,7 +4,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 )
 
 // IDsNamed is called by the instance, and programs do not need it. It returns the ids of the form name@HASH that this

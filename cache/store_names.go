@@ -3,7 +3,7 @@ package cache
 import (
 	"github.com/google/btree"
 
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 )
 
 // nameIndex finds the entries whose keys have the form NAME@HASH by their name alone; see [delivery.NameOf]. Each item

@@ -3,7 +3,7 @@ package cache
 import (
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 )
 
 func TestNameIndexForgetsARemovedEntry(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/flow"
 	"github.com/interlok-ha/interlok-ha/flow/flowtest"
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 )
 
 func TestStepIsTriedAgainIfItsOpenSendFails(t *testing.T) {

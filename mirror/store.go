@@ -1,6 +1,6 @@
 package mirror
 
-import "github.com/interlok-ha/interlok-ha/internal/delivery"
+import "github.com/interlok-ha/interlok-ha/internal/message/delivery"
 
 // Deliveries returns the store through which package profiler and the instance reach the messages.
 // Programs have no use for it.

@@ -3,8 +3,8 @@ package profiler
 import (
 	"log/slog"
 
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
+	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 )
 
 // Each try of folder.Produce has to write its whole file, but skips the completed effects inside it. So what such an

@@ -3,7 +3,7 @@ package profiler
 import (
 	"fmt"
 
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 )
 
 // rerun lets a handler run again within one delivery, as Watermill's Retry makes it do. Such middleware returns only

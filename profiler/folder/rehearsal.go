@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 )
 
 // restartable returns the context and the handler for one delivery of a file. A rehearsal calls that handler several

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"net/http"
 
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 )
 
 // In a rehearsal the handler runs several times for one request. Each run has to find the request, the response and the

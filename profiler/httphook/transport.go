@@ -7,7 +7,7 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 

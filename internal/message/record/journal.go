@@ -3,7 +3,7 @@ package record
 import (
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 )
 
 // Journal contains the fields of a Record that only deliveries have, and that the store keeps as one encoded value.

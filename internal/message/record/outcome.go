@@ -3,7 +3,7 @@ package record
 import (
 	"slices"
 
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 )
 
 // This file has the transitions that change more than the stage.
