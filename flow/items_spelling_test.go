@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/describe"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/describe"
 )
 
 // Each Map over the output of json.Marshal pays for this digest, also if it is never replayed.
