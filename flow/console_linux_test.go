@@ -3,7 +3,7 @@ package flow_test
 import (
 	"fmt"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 func (r *rig) state(workflow, id string) flowapi.RunState {

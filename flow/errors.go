@@ -6,10 +6,10 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/failure"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // Errors that callers can test for with errors.Is.

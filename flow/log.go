@@ -3,9 +3,9 @@ package flow
 import (
 	"log/slog"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // logGivenUp logs that the run of a task stops until an operator retries it.

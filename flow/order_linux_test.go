@@ -10,7 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/flow/flowtest"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // The workflow "board" uses its input as the order key. The id of each of its runs here contains "board-KEY".

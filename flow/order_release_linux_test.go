@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 

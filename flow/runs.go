@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // ErrEnded is returned by Cancel for a run that is done or has failed.

@@ -1,6 +1,6 @@
 package flow
 
-import "github.com/interlok-ha/interlok-ha/internal/flowapi"
+import "github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 
 // lastTimeouts has the waits of [flowapi.Task.Timeouts] that the function has not passed yet, by the paths of their
 // branches. Unchanged code replays such a timeout like any other outcome. But no step has acted on it, so changed code

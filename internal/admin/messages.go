@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // The states of a message. Only the run of a workflow is running or given up, and then it is in flight too.

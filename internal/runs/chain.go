@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // The id of a child contains the id of its parent, so the ids in a chain of runs grow. Where an id would exceed the

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // startChild lists a run in the journal of its parent, and then starts it. In the opposite order, a takeover between

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // BenchmarkRun measures what the engine spends on a run of three steps, without slaves or a disk.

@@ -3,7 +3,7 @@ package runs
 import (
 	"slices"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // checkDepth returns an error if a value is nested too deeply. from is the key of the run that has produced the value,

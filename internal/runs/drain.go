@@ -3,8 +3,8 @@ package runs
 import (
 	"slices"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // AwaitSteps returns a channel that is closed once no step is in progress, or the term has ended. Call it after Drain.

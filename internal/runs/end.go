@@ -2,7 +2,7 @@ package runs
 
 import (
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // end passes the outcome of a run to those who wait for it. Read the outcome only after the channel is closed.

@@ -3,7 +3,7 @@ package runs
 import (
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 func TestFormsStayBesideTheirValues(t *testing.T) {

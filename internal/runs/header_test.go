@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 func FuzzPeekHeaderAgreesWithHeaderOf(f *testing.F) {

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // This file serves programs that run steps in parallel without declaring branches. It gets no further rules.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 var escapeStep = strings.NewReplacer("%", "%25", "/", "%2F")

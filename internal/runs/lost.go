@@ -1,9 +1,9 @@
 package runs
 
 import (
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // markRepeats marks the completed steps that the program may run again. If the result of a step could not be stored,

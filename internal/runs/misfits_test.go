@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/flow"
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // charge receives the signal cents, and calls a step that has the value as its name.

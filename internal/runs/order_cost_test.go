@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // backlog is an engine without slaves or a disk, in which runs wait. The benchmark plays the program.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/finding"
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // maxNamedRuns limits how many runs the status describes when it reports a cycle of runs that wait for each other.

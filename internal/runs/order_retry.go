@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // The runs with one order key wait in a line, called a lane, and only the first has the turn to work. A run leaves its

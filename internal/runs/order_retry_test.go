@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/flow"
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // receiver fails each call permanently until isMended is set. After that it records the input of each call.

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // defaultConcurrency is how many runs of one workflow are in progress at once, unless its program says otherwise.

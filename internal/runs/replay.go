@@ -1,6 +1,6 @@
 package runs
 
-import "github.com/interlok-ha/interlok-ha/internal/flowapi"
+import "github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 
 // replay restores the attempt's signals, sleeps and counts of failures from the journal. It returns the task for the
 // program, with the outcomes of the steps that must not run again.

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/timing"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // A run frees its memory only when it ends, so runs that grow together could fill the cache before any has ended. The

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/escape"
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/meter"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // SpanKind says what a span measures.

@@ -4,9 +4,9 @@ import (
 	"maps"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 func TestSuccessorReceivesTheCallsWithoutAnOutcome(t *testing.T) {

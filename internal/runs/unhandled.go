@@ -5,9 +5,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // unhandledErrors has the steps that have failed permanently and that a retry runs again, with the times of their

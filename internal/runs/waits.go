@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // All waits have the same name, so only its position identifies a wait in the journal. A release that adds a wait can

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // maxUnrepeated is how many attempts in a row may call only steps that no earlier attempt has called, before the

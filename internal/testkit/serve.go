@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // This file serves engines to the Python package. One process serves all tests of a program, so that only the first

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // The following types are the parts of an OpenAPI document that the page shows.
@@ -93,7 +93,7 @@ const introduction = "# HTTP API\n\n" +
 	"The fields of all other types are in " +
 	"[openapi.json](../../instance/internal/adminserver/openapi.json), which each " +
 	"instance serves at `/v1/openapi.json`. The Go packages [admin](../../internal/admin) and " +
-	"[flowapi](../../internal/flowapi) explain those fields: try `go doc ./internal/admin Status`. " +
+	"[flowapi](../../internal/workflow/flowapi) explain those fields: try `go doc ./internal/admin Status`. " +
 	"Later releases may add fields to the answers. " +
 	"A parameter that several routes share is explained at the first of them.\n\n" +
 	"Each route has an access level, which says who may call it over TCP. " +

@@ -10,7 +10,7 @@ from unittest import mock
 
 from interlok_ha import _socket, _values, _worker
 
-MAX_DEPTH = 100  # This has the value of internal/flowapi/depth.go.
+MAX_DEPTH = 100  # This has the value of internal/workflow/flowapi/depth.go.
 
 
 @dataclass

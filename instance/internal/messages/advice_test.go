@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 const childID = "w/top/(w)#1"

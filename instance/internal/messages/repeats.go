@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/runs"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // maxRepeated limits how many repeated steps of a run are named.

@@ -8,8 +8,8 @@ import (
 	"net/http"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/internal/flowapi/flowline"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi/flowline"
 )
 
 // StartRun stores a run unless it exists, and returns once it is committed. It fails if the run has another input.

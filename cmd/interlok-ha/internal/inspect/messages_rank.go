@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // withOrderKeys returns the selected runs whose change concerns an order key.
