@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/interlok-ha/interlok-ha/internal/escape"
-	"github.com/interlok-ha/interlok-ha/internal/runs"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/runs"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 

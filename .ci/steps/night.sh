@@ -30,7 +30,7 @@ step_hooksmodel() {
 }
 
 # Random programs of workflows, and a chain of 10,000 generations.
-step_runsmodel() { go test -count=1 -timeout=1h ./internal/runs -run='Renews|Random' -programs=30; }
+step_runsmodel() { go test -count=1 -timeout=1h ./internal/workflow/runs -run='Renews|Random' -programs=30; }
 
 # Each condition of the deliveries is switched off once, and a plain go test has to notice that.
 step_mutate() { env -u SYSTEM_TESTS -u THOROUGH_TESTS go run ./test/mutate -mutants="$(day_night 100 0)"; }

@@ -1,7 +1,7 @@
 package testkit
 
 import (
-	"github.com/interlok-ha/interlok-ha/internal/runs"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/runs"
 )
 
 // These are the limits of the cache under an engine.

@@ -23,7 +23,7 @@ func TestTheInstanceGivesEachPartItsTarget(t *testing.T) {
 		}
 	}
 	inspectSources(t, files, "../../instance/internal/*/*.go", noteConfig)
-	inspectSources(t, files, "../../internal/runs/*.go", noteConfig)
+	inspectSources(t, files, "../../internal/workflow/runs/*.go", noteConfig)
 
 	checked := 0
 	inspectSources(t, files, "../../instance/*.go", func(_ *ast.File, node ast.Node) {

@@ -87,12 +87,12 @@ var guards = []mutant{
 		"no-quorum: new-address", "honest",
 	},
 	{
-		"a successor forgets the results of steps", "internal/runs/replay.go",
+		"a successor forgets the results of steps", "internal/workflow/runs/replay.go",
 		"task.Steps[e.Step] = flowapi.Outcome{State: flowapi.Done, Result: e.Value, Call: e.Call}", "",
 		"three python: kill-instance", "kept",
 	},
 	{
-		"a successor leaves out the due times that it has missed", "internal/runs/schedule.go",
+		"a successor leaves out the due times that it has missed", "internal/workflow/runs/schedule.go",
 		"next: c.Next,", "next: times.Next(time.Now()),",
 		"three workflows: power-cut", "kept",
 	},

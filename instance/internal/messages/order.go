@@ -5,7 +5,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
-	"github.com/interlok-ha/interlok-ha/internal/runs"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/runs"
 )
 
 // hasLostTurn reports whether a retry would put a run behind all others with its order key.

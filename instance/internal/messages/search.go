@@ -9,7 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
-	"github.com/interlok-ha/interlok-ha/internal/runs"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/runs"
 )
 
 // deepSearch looks for a text in the idempotency keys and the earlier errors of messages; see

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/runs"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/runs"
 )
 
 func TestTimelineMarksIgnoredSignals(t *testing.T) {
