@@ -9,8 +9,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
-	"github.com/interlok-ha/interlok-ha/internal/testkit"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/runs"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/testkit"
 )
 
 // testEngineCmd returns the subcommand that interlok_ha.testing starts. It ends with its standard input.

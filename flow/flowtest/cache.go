@@ -7,8 +7,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
-	"github.com/interlok-ha/interlok-ha/internal/testkit"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/runs"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/testkit"
 )
 
 // openTestCache is a [testkit.OpenCache].
