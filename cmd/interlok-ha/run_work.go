@@ -15,8 +15,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/service/units"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
-	"github.com/interlok-ha/interlok-ha/internal/units"
 	"github.com/interlok-ha/interlok-ha/internal/userdir"
 	"github.com/interlok-ha/interlok-ha/internal/workload"
 )

@@ -15,8 +15,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
 	"github.com/interlok-ha/interlok-ha/internal/message/archive"
+	"github.com/interlok-ha/interlok-ha/internal/service/units"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
-	"github.com/interlok-ha/interlok-ha/internal/units"
 	examples "github.com/interlok-ha/interlok-ha/test/findings"
 )
 

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/release"
-	"github.com/interlok-ha/interlok-ha/internal/units"
+	"github.com/interlok-ha/interlok-ha/internal/service/units"
 )
 
 // Report has the settings and keys of an instance. It contains no secret. See PROTOCOL.md §6.12.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/units"
+	"github.com/interlok-ha/interlok-ha/internal/service/units"
 )
 
 // systemd accepts a request of another user than root only after polkit has answered. On a busy machine, polkit 122 now

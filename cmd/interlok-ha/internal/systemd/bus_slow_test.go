@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/units"
+	"github.com/interlok-ha/interlok-ha/internal/service/units"
 )
 
 func TestSlowRequestStaysAsAdvice(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/units"
+	"github.com/interlok-ha/interlok-ha/internal/service/units"
 )
 
 // When one unit fails, the master restarts all of them. Outside the cluster that failure would not touch a timer, and a

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/units"
+	"github.com/interlok-ha/interlok-ha/internal/service/units"
 )
 
 // This file reads the drop-ins of timers that end with Persistent=false, as `unit setup` of 0.2.0 to 0.4.0 wrote them.
