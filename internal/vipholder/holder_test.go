@@ -11,7 +11,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/interlok-ha/interlok-ha/internal/vip"
+	"github.com/interlok-ha/interlok-ha/internal/service/vip"
 )
 
 // kernel is a system that drops an address as late as Linux may.

@@ -15,7 +15,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
-	"github.com/interlok-ha/interlok-ha/internal/vip"
+	"github.com/interlok-ha/interlok-ha/internal/service/vip"
 	systemtest "github.com/interlok-ha/interlok-ha/test/system"
 )
 

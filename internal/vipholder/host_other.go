@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/vip"
+	"github.com/interlok-ha/interlok-ha/internal/service/vip"
 )
 
 var errUnsupported = errors.New("floating addresses need Linux")

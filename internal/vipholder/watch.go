@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/vip"
+	"github.com/interlok-ha/interlok-ha/internal/service/vip"
 )
 
 // This file finds out who answers for the floating addresses on the network. It only observes.

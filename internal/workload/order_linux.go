@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/vip"
+	"github.com/interlok-ha/interlok-ha/internal/service/vip"
 )
 
 // order holds the settings of the keeper, the helper process that starts the user's program (COMMAND). The

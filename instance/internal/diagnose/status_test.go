@@ -15,7 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/promtext"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
-	"github.com/interlok-ha/interlok-ha/internal/vip"
+	"github.com/interlok-ha/interlok-ha/internal/service/vip"
 )
 
 func TestParseAbout(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/vip"
+	"github.com/interlok-ha/interlok-ha/internal/service/vip"
 )
 
 var twoCards = []subnet{
