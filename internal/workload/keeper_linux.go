@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
-	"github.com/interlok-ha/interlok-ha/internal/vipholder"
+	"github.com/interlok-ha/interlok-ha/internal/service/vipholder"
 )
 
 // Numbers of the open files that the keeper process inherits from the instance, after standard input,
