@@ -32,7 +32,7 @@ var guards = []mutant{
 		"three: cut-off", "one",
 	},
 	{
-		"the keeper lets the time pass", "internal/workload/frame.go",
+		"the keeper lets the time pass", "internal/service/workload/frame.go",
 		"l.until = until", "l.until = until + 3600e9",
 		"three: freeze-instance", "one",
 	},
@@ -62,7 +62,7 @@ var guards = []mutant{
 		"three address: switchover; stop", "one",
 	},
 	{
-		"a command outlives its keeper", "internal/workload/keeper_linux.go",
+		"a command outlives its keeper", "internal/service/workload/keeper_linux.go",
 		"Pgid: k.order.Group, Pdeathsig: unix.SIGKILL", "Pgid: k.order.Group",
 		"three: kill-both", "one",
 	},

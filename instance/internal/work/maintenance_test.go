@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/config"
-	"github.com/interlok-ha/interlok-ha/internal/workload"
+	"github.com/interlok-ha/interlok-ha/internal/service/workload"
 )
 
 // During maintenance a command is started again here, however it has ended.

@@ -14,7 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/workload"
+	"github.com/interlok-ha/interlok-ha/internal/service/workload"
 )
 
 // notice holds the arguments for failover.notify.command: the new role and, on a master, the fencing token.

@@ -10,7 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
-	"github.com/interlok-ha/interlok-ha/internal/workload"
+	"github.com/interlok-ha/interlok-ha/internal/service/workload"
 )
 
 // runner runs the user's command or function while this instance is master (from Open to Stop) and its lease

@@ -10,7 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance/internal/adminserver"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/workload"
+	"github.com/interlok-ha/interlok-ha/internal/service/workload"
 )
 
 // stubborn is a command that ends only when its keeper kills it.

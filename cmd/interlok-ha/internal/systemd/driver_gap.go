@@ -9,8 +9,8 @@ import (
 	"regexp"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/service/workload"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
-	"github.com/interlok-ha/interlok-ha/internal/workload"
 )
 
 // This file finds the due times that a change of master has skipped.

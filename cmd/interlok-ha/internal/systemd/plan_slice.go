@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/workload"
+	"github.com/interlok-ha/interlok-ha/internal/service/workload"
 )
 
 // slicePrefix is the name prefix of the slices that `unit setup` creates. An instance refuses units in any other
