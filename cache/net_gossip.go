@@ -3,7 +3,7 @@ package cache
 import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/beacon"
 	"github.com/interlok-ha/interlok-ha/cache/internal/gossip"
-	"github.com/interlok-ha/interlok-ha/internal/mcast"
+	"github.com/interlok-ha/interlok-ha/internal/network/mcast"
 )
 
 // setUpGossip connects gossip and the beacon to the cache.

@@ -12,7 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance/internal/endpoint"
 	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
-	"github.com/interlok-ha/interlok-ha/internal/mcast"
+	"github.com/interlok-ha/interlok-ha/internal/network/mcast"
 	"github.com/interlok-ha/interlok-ha/listen"
 )
 

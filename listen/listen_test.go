@@ -16,7 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/mcast"
+	"github.com/interlok-ha/interlok-ha/internal/network/mcast"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/interlok-ha/interlok-ha/internal/mcast"
+	"github.com/interlok-ha/interlok-ha/internal/network/mcast"
 )
 
 // Open joins a multicast group, IPv4 or IPv6, and returns a connection that is both a [Conn] and a

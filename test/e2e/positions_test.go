@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/mcast"
+	"github.com/interlok-ha/interlok-ha/internal/network/mcast"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 

@@ -82,7 +82,7 @@ var guards = []mutant{
 		"no-quorum async busy: power-cut; kill-instance", "kept",
 	},
 	{
-		"another address is not seen", "internal/mcast/move.go",
+		"another address is not seen", "internal/network/mcast/move.go",
 		"if err == nil && !there {", "if err == nil && !there && false {",
 		"no-quorum: new-address", "honest",
 	},

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/mcast"
+	"github.com/interlok-ha/interlok-ha/internal/network/mcast"
 )
 
 // This file finds the zone of firewalld in which the packets of a peer arrive.
