@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/config"
-	"github.com/interlok-ha/interlok-ha/internal/probe"
+	"github.com/interlok-ha/interlok-ha/internal/network/probe"
 )
 
 // CheckState is called by the command interlok-ha, and programs do not need it. It returns the error that [New] would

@@ -11,7 +11,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/probe"
+	"github.com/interlok-ha/interlok-ha/internal/network/probe"
 )
 
 // maxSenders limits how many senders of heartbeats are remembered. It is far more than any cluster has.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/probe"
+	"github.com/interlok-ha/interlok-ha/internal/network/probe"
 )
 
 // These tests show which machines are probed, and what is reported about the others.

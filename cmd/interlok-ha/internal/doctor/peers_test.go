@@ -11,7 +11,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/probe"
+	"github.com/interlok-ha/interlok-ha/internal/network/probe"
 )
 
 func TestJudge(t *testing.T) {

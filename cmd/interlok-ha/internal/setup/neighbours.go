@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/probe"
+	"github.com/interlok-ha/interlok-ha/internal/network/probe"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
