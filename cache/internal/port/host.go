@@ -11,7 +11,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/interlok-ha/interlok-ha/internal/source"
+	"github.com/interlok-ha/interlok-ha/internal/network/source"
 )
 
 const (

@@ -21,7 +21,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/source"
+	"github.com/interlok-ha/interlok-ha/internal/network/source"
 )
 
 const (
