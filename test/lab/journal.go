@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/internal/host/boottime"
 )
 
 // Journal is a file in which several processes say that they work.

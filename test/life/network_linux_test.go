@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/internal/host/boottime"
 )
 
 // rule says what the switch does with frames from one port to another. Port 0 is any port.

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/internal/host/boottime"
 )
 
 // keeperTimeout is how long the keeper process may take to carry out a request to stop or kill COMMAND. After
@@ -48,7 +48,7 @@ type Process struct {
 }
 
 // Start runs COMMAND under a keeper, a helper process that kills COMMAND at the given deadline. The deadline
-// is a CLOCK_BOOTTIME time (see internal/boottime), and [Process.Feed] extends it.
+// is a CLOCK_BOOTTIME time (see internal/host/boottime), and [Process.Feed] extends it.
 //
 // Start returns as soon as the keeper runs. It fails if the program is missing or not executable. Later
 // errors are reported in the [Result], once [Process.Done] is closed.

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/internal/host/boottime"
 )
 
 // poll is how often the journals are read. Times are taken from their lines, so

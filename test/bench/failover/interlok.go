@@ -18,7 +18,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
-	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/internal/host/boottime"
 	ha "github.com/interlok-ha/interlok-ha/node"
 
 	"github.com/interlok-ha/interlok-ha/test/bench/failover/stamp"

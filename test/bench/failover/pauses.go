@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/internal/host/boottime"
 	"github.com/interlok-ha/interlok-ha/test/bench/failover/stamp"
 )
 

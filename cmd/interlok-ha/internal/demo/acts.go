@@ -10,7 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/examples/orders/shop"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/internal/host/boottime"
 )
 
 // scene records one act (one experiment of the demo) for the report. Its times are CLOCK_BOOTTIME.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/examples/orders/shop"
-	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/internal/host/boottime"
 )
 
 // Tokens as an instance makes them: 20 digits of the epoch, then the instance.

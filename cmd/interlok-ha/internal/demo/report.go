@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/interlok-ha/interlok-ha/examples/orders/shop"
-	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/internal/host/boottime"
 )
 
 // Report is the result of a demo.

@@ -11,7 +11,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/internal/host/boottime"
 )
 
 // Beat is how often whoever acts as master says so.
