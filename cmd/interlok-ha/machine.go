@@ -15,7 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
-	"github.com/interlok-ha/interlok-ha/internal/clone"
+	"github.com/interlok-ha/interlok-ha/internal/host/clone"
 	"github.com/interlok-ha/interlok-ha/internal/setting"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/instance/testdata/dbvote"
-	"github.com/interlok-ha/interlok-ha/internal/clone"
+	"github.com/interlok-ha/interlok-ha/internal/host/clone"
 	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/test/lab"

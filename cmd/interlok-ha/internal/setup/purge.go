@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/config"
-	"github.com/interlok-ha/interlok-ha/internal/clone"
+	"github.com/interlok-ha/interlok-ha/internal/host/clone"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"path/filepath"
 
-	"github.com/interlok-ha/interlok-ha/internal/clone"
+	"github.com/interlok-ha/interlok-ha/internal/host/clone"
 )
 
 // RecordMachine records this machine beside its key, so that a clone of it does not start. It returns the paths of the
