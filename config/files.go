@@ -17,7 +17,7 @@ import (
 	"unicode"
 
 	"github.com/interlok-ha/interlok-ha/internal/escape"
-	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 )
 
 // Keygen is called by the command interlok-ha, and programs do not need it. It generates a shared key for failover.key

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/setting"
-	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
 // crossCheck validates the settings against each other. Checks that report errors skip values that are

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 )
 
 // progressSlot is the on-disk format of the files progress.0 and progress.1, which are written in turn.

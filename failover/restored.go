@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 )
 
 // restoredFile contains election.State.Restored and a checksum.

@@ -11,7 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
-	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 )
 
 // An instance that gets a cluster key before its peers ignores their heartbeats. Without a quorum it would become a

@@ -16,9 +16,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/dbvote"
 	"github.com/interlok-ha/interlok-ha/internal/election/backoff"
 	"github.com/interlok-ha/interlok-ha/internal/election/schemes"
+	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/service/workload"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
-	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 )
 
 // NetworkCards returns the hardware addresses by which a machine is distinguished from its clones: those of the

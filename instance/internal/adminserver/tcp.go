@@ -21,7 +21,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/promtext"
-	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 )
 
 // TCP contains the settings of the API over TCP, which anybody may be able to reach. The package

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/service/units"
-	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
 // Jobs remembers which jobs of systemd timers were ended before they had finished, until an operator acknowledges that.

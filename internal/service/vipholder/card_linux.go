@@ -12,8 +12,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/service/vip"
-	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
 // netInterface is the present state of a network interface, with the floating addresses that belong on it.

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 )
 
 // Check returns an error if this process may not kill the processes in the cgroup. It creates a missing

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 )
 
 // Reign describes the master's current term. COMMAND receives the fields as environment variables. If a field

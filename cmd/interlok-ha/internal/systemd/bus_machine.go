@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/config"
-	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 )
 
 // oldestSystemd is the first version in which LoadCredential= reads from a socket. That is needed for the gate, the

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 )
 
 // Unit has those parts of a unit's definition that decide whether it can be kept to one machine.

@@ -9,8 +9,8 @@ import (
 	"regexp"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/service/workload"
-	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
 // This file finds the due times that a change of master has skipped.

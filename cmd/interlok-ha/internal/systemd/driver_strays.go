@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/host/boottime"
+	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
-	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
 // searchInterval is the time between two searches for processes that have left the slice. Each search reads the whole

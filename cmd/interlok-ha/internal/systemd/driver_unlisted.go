@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/service/units"
-	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
 // This file deals with the time in which an operator adds a unit to the cluster or removes one, a machine at a time.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 )
 
 // This file finds the mounts of a disk that its unit does not know of. A file system stays in use until its last

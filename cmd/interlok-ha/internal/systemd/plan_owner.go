@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 )
 
 // A machine has one instance for each of its clusters. This file finds the instance for which a unit is prepared, and
