@@ -20,7 +20,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/interlok-ha/interlok-ha/ha"
-	"github.com/interlok-ha/interlok-ha/internal/socketdir"
+	"github.com/interlok-ha/interlok-ha/internal/host/socketdir"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/leaks"
 	"github.com/interlok-ha/interlok-ha/test/system"

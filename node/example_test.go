@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/interlok-ha/interlok-ha/internal/socketdir"
+	"github.com/interlok-ha/interlok-ha/internal/host/socketdir"
 	"github.com/interlok-ha/interlok-ha/node"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )

@@ -29,7 +29,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/ha"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
-	"github.com/interlok-ha/interlok-ha/internal/socketdir"
+	"github.com/interlok-ha/interlok-ha/internal/host/socketdir"
 )
 
 // patience is how long a method waits for the cluster before it fails the test.

@@ -22,7 +22,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/socketdir"
+	"github.com/interlok-ha/interlok-ha/internal/host/socketdir"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 

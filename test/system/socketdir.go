@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/socketdir"
+	"github.com/interlok-ha/interlok-ha/internal/host/socketdir"
 )
 
 // SocketRoom is the most that a test appends to the folder of its sockets, as in /run/interlok-ha/CLUSTER/NAME.sock.

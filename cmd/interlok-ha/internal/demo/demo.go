@@ -17,7 +17,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/host/boottime"
-	"github.com/interlok-ha/interlok-ha/internal/socketdir"
+	"github.com/interlok-ha/interlok-ha/internal/host/socketdir"
 )
 
 const (
