@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/internal/statedir"
+	"github.com/interlok-ha/interlok-ha/internal/host/statedir"
 )
 
 func (l lodging) member(id, name string) Named {

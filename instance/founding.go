@@ -8,8 +8,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/internal/host/statedir"
 	"github.com/interlok-ha/interlok-ha/internal/network/mcast"
-	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
 // foundingRule returns the condition under which this instance may found its cluster, that is, elect its first master.

@@ -14,8 +14,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/ping33"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
+	"github.com/interlok-ha/interlok-ha/internal/host/statedir"
 	"github.com/interlok-ha/interlok-ha/internal/service/vipholder"
-	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
 func witnessDown(f *Facts)     { f.WitnessErr = errors.New("refused") }

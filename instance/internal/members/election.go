@@ -2,7 +2,7 @@ package members
 
 import (
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/internal/statedir"
+	"github.com/interlok-ha/interlok-ha/internal/host/statedir"
 )
 
 // ForElection returns what the election needs of a list.

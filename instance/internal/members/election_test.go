@@ -6,7 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
-	"github.com/interlok-ha/interlok-ha/internal/statedir"
+	"github.com/interlok-ha/interlok-ha/internal/host/statedir"
 )
 
 func TestTheElectionGetsTheRemovalsAndTheDigest(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
-	"github.com/interlok-ha/interlok-ha/internal/statedir"
+	"github.com/interlok-ha/interlok-ha/internal/host/statedir"
 )
 
 func idOf(name rune) announce.Machine { return announce.Machine{Node: [4]byte{byte(name)}, Mark: 1} }

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/host/statedir"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
-	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
 // Machine identifies a machine. Its record has the host name in the first line, and the cards in the second.

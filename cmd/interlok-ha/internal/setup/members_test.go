@@ -11,7 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
-	"github.com/interlok-ha/interlok-ha/internal/statedir"
+	"github.com/interlok-ha/interlok-ha/internal/host/statedir"
 )
 
 // The addresses are reserved for documentation, and nothing is sent to them.

@@ -14,7 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
-	"github.com/interlok-ha/interlok-ha/internal/statedir"
+	"github.com/interlok-ha/interlok-ha/internal/host/statedir"
 )
 
 // restoredEpoch returns the epoch, the number of a term, with which a cluster goes on from a backup. It must be above
