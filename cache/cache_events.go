@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/timing"
+	"github.com/interlok-ha/interlok-ha/internal/host/timing"
 )
 
 // eventQueue passes events to Config.OnEvent, one at a time and in order. Senders never wait. When maxEvents are

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/internal/host/timing"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
-	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
 
 // clients has the client for each socket, so that all calls share its connections.

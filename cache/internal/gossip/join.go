@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/port"
-	"github.com/interlok-ha/interlok-ha/internal/timing"
+	"github.com/interlok-ha/interlok-ha/internal/host/timing"
 )
 
 // memberlist does not retry a join, and forgets members that stay unreachable, so a network partition would

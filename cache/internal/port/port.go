@@ -16,8 +16,8 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/interlok-ha/interlok-ha/internal/host/timing"
 	"github.com/interlok-ha/interlok-ha/internal/network/probe"
-	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/timing"
+	"github.com/interlok-ha/interlok-ha/internal/host/timing"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/timing"
+	"github.com/interlok-ha/interlok-ha/internal/host/timing"
 )
 
 // This file is about the link to the configured peers. A machine in a cloud often has its default route on a

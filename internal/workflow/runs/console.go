@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
+	"github.com/interlok-ha/interlok-ha/internal/host/timing"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
-	"github.com/interlok-ha/interlok-ha/internal/timing"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 

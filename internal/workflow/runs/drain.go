@@ -3,7 +3,7 @@ package runs
 import (
 	"slices"
 
-	"github.com/interlok-ha/interlok-ha/internal/timing"
+	"github.com/interlok-ha/interlok-ha/internal/host/timing"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
