@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"strconv"
 
-	"github.com/interlok-ha/interlok-ha/internal/userdir"
+	"github.com/interlok-ha/interlok-ha/internal/host/userdir"
 )
 
 // stateHome returns the folder for state that must outlive a restart.

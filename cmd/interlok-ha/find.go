@@ -14,7 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
-	"github.com/interlok-ha/interlok-ha/internal/userdir"
+	"github.com/interlok-ha/interlok-ha/internal/host/userdir"
 )
 
 // This file finds the sockets of the instances on this machine.

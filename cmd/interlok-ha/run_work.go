@@ -16,9 +16,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/host/userdir"
 	"github.com/interlok-ha/interlok-ha/internal/service/units"
 	"github.com/interlok-ha/interlok-ha/internal/service/workload"
-	"github.com/interlok-ha/interlok-ha/internal/userdir"
 )
 
 // masterWork describes the command or the units that an instance runs while it is master.

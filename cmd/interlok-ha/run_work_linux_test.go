@@ -9,7 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/doctor"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 	"github.com/interlok-ha/interlok-ha/config"
-	"github.com/interlok-ha/interlok-ha/internal/userdir"
+	"github.com/interlok-ha/interlok-ha/internal/host/userdir"
 )
 
 func TestCheckOfTheMachineCreatesNoCgroup(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
-	"github.com/interlok-ha/interlok-ha/internal/userdir"
+	"github.com/interlok-ha/interlok-ha/internal/host/userdir"
 )
 
 // exitLate is the exit code of an instance whose work did not return in time. A freeze or a busy machine causes it.
