@@ -11,7 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
-	"github.com/interlok-ha/interlok-ha/internal/volume"
+	"github.com/interlok-ha/interlok-ha/internal/host/volume"
 )
 
 // machineHealth holds what the periodic tests of the disk and the memory have found; see watchMachine.
