@@ -16,7 +16,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/interlok-ha/interlok-ha/internal/escape"
+	"github.com/interlok-ha/interlok-ha/internal/advice/escape"
 	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 )
 

@@ -3,7 +3,7 @@ package instance
 import (
 	"context"
 
-	"github.com/interlok-ha/interlok-ha/internal/escape"
+	"github.com/interlok-ha/interlok-ha/internal/advice/escape"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/runs"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )

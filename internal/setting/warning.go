@@ -1,6 +1,6 @@
 package setting
 
-import "github.com/interlok-ha/interlok-ha/internal/escape"
+import "github.com/interlok-ha/interlok-ha/internal/advice/escape"
 
 // Warning is about a setting that is valid, but may not do what was meant.
 type Warning struct {

@@ -21,7 +21,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/port"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
-	"github.com/interlok-ha/interlok-ha/internal/escape"
+	"github.com/interlok-ha/interlok-ha/internal/advice/escape"
 	"github.com/interlok-ha/interlok-ha/internal/host/timing"
 )
 

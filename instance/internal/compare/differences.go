@@ -10,7 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
-	"github.com/interlok-ha/interlok-ha/internal/escape"
+	"github.com/interlok-ha/interlok-ha/internal/advice/escape"
 )
 
 // KeySetting is the setting under which different cluster keys are reported, even if they come from a key file.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/interlok-ha/interlok-ha/internal/escape"
+	"github.com/interlok-ha/interlok-ha/internal/advice/escape"
 )
 
 // maxRemarks limits the warnings of one workflow, and also its notes, because their texts may vary with each message.
