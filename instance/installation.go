@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/finding"
+	"github.com/interlok-ha/interlok-ha/internal/advice/finding"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/finding"
+	"github.com/interlok-ha/interlok-ha/internal/advice/finding"
 	"github.com/interlok-ha/interlok-ha/test/manual"
 )
 

@@ -3,7 +3,7 @@ package diagnose
 import (
 	"path/filepath"
 
-	"github.com/interlok-ha/interlok-ha/internal/finding"
+	"github.com/interlok-ha/interlok-ha/internal/advice/finding"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 

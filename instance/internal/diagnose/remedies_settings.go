@@ -3,8 +3,8 @@ package diagnose
 import (
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/finding"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
-	"github.com/interlok-ha/interlok-ha/internal/finding"
 	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/finding"
+	"github.com/interlok-ha/interlok-ha/internal/advice/finding"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
