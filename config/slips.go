@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/host/userdir"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // variablePattern matches what looks like a variable of a shell or a template, such as ${HOST}.

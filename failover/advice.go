@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // forcedPromotion is the command that an event advises if it has the field ForceIf.

@@ -11,8 +11,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/interlok-ha/interlok-ha/failover"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
-	"github.com/interlok-ha/interlok-ha/internal/shell/shelltest"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell/shelltest"
 )
 
 // A forced promotion without the name of the second cluster would move the service of the first.

@@ -14,10 +14,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/endpoint"
 	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/network/mcast"
 	"github.com/interlok-ha/interlok-ha/internal/service/workload"
 	"github.com/interlok-ha/interlok-ha/internal/setting"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // startCheck finds out whether this machine lacks something that the setting with the key needs. It must leave a

@@ -9,8 +9,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // The default state directory depends on the instance's name, so after a rename an instance can start with another

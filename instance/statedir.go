@@ -15,7 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/history"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // nameAndDirOf returns the name and the state directory that the settings give to an instance, and whether each is a

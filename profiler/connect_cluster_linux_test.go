@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/shell/shelltest"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell/shelltest"
 )
 
 // A unit has the socket of its instance in a credential, and not in its environment.

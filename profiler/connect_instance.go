@@ -8,8 +8,8 @@ import (
 	"os"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 var errNoInstance = errors.New("no instance has started this program; try it with: interlok-ha dev -- PROGRAM, " +

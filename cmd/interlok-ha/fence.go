@@ -6,7 +6,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 func (a *app) fenceCmd() *cobra.Command {

@@ -12,7 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/advice/finding"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/test/findings"
 )
 

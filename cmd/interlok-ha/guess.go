@@ -14,7 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // This file helps a person who types what works with other programs.

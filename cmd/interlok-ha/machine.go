@@ -15,9 +15,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/host/clone"
 	"github.com/interlok-ha/interlok-ha/internal/setting"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // statusTimeout limits the wait for an instance that is frozen.

@@ -11,7 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 func (a *app) switchoverCmd() *cobra.Command {

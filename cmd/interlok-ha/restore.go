@@ -18,7 +18,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
 	"github.com/interlok-ha/interlok-ha/config"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 func (a *app) restoreCmd() *cobra.Command {

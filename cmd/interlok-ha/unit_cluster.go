@@ -14,7 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // This file decides on which of a machine's clusters `unit` acts, and protects the units of the other ones.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 func (a *app) waitCmd() *cobra.Command {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // SecondCluster is the cluster billing on a machine that has another one too.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // helpFields are the fields whose texts are part of the help, which is about no cluster in particular.

@@ -60,11 +60,11 @@ var areas = map[string]area{
 	},
 	"diagnosis": {
 		files: []string{
-			"instance/internal/diagnose/*.go", "instance/internal/history/*.go", "internal/shell/*.go",
+			"instance/internal/diagnose/*.go", "instance/internal/history/*.go", "internal/advice/shell/*.go",
 			"cmd/interlok-ha/internal/doctor/*.go", "cmd/interlok-ha/doctor.go",
 		},
 		suites: []string{
-			"internal/shell", "instance/internal/diagnose", "instance/internal/history",
+			"internal/advice/shell", "instance/internal/diagnose", "instance/internal/history",
 			"cmd/interlok-ha/internal/doctor", "cmd/interlok-ha",
 		},
 	},

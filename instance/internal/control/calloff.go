@@ -10,7 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apierror"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // The election decides whether a handover is called off. This file passes on an operator's wish, and words the result.

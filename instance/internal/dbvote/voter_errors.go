@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/election/register"
 	"github.com/interlok-ha/interlok-ha/internal/election/schemes"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 var errNoAnswerYet = errors.New("the first requests to the database have not finished yet")

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
 	"github.com/interlok-ha/interlok-ha/internal/election/register"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 
 	"github.com/interlok-ha/interlok-ha/internal/advice/finding"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // runLeave adds the command that deletes the installation with this file of settings. It adds none for a file that

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/advice/finding"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 func TestCommandsSpareTheOtherClustersOfTheMachine(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/internal/advice/finding"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // adviceCacheLoopback is the code of the advice about a cache that only its own machine can reach.

@@ -11,7 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/events"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/promtext"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // This file explains to an operator why an order cannot elect a master.

@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/advice/finding"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
 	"github.com/interlok-ha/interlok-ha/internal/message/archive"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // This file has the remedies that change settings.

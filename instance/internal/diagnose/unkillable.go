@@ -1,6 +1,6 @@
 package diagnose
 
-import "github.com/interlok-ha/interlok-ha/internal/shell"
+import "github.com/interlok-ha/interlok-ha/internal/advice/shell"
 
 // adviceUnkillable is the code of the advice about a process of the service that outlives SIGKILL.
 const adviceUnkillable = "unkillable"

@@ -19,7 +19,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/compare"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/internal/advice/finding"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // Config holds what a Keyring needs from its instance.

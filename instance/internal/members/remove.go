@@ -11,8 +11,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // removalSpreadTime is how long the peers may need to store a removal, in addition to three leases.

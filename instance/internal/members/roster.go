@@ -16,8 +16,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/host/statedir"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 type (

@@ -13,9 +13,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/host/timing"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // A slave forwards an operator's change to the master; see PROTOCOL.md. Unlike a start, a change is not safe to repeat,

@@ -11,10 +11,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // This file finds a message by what people know in place of its id.

@@ -7,10 +7,10 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 func (m *master) sweep() stuck.Findings {

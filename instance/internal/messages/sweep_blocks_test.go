@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // search returns a line for each thing that the next search of s finds. It omits times, which are not exact.

@@ -19,9 +19,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/host/statedir"
 	"github.com/interlok-ha/interlok-ha/internal/network/mcast"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/listen"
 )
 

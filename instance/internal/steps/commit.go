@@ -6,9 +6,9 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // commit is a report that is recorded, and that may be answered only after a commit.

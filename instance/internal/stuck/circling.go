@@ -5,8 +5,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/advice/finding"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/message/notices"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // AddCircles adds advice for each workflow whose failed messages keep coming back from a poison topic.

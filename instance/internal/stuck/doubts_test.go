@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 func TestOnlyAMessageThatCanStillRunIsToBeCancelled(t *testing.T) {

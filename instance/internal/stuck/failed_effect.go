@@ -3,8 +3,8 @@ package stuck
 import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/advice/finding"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/message/notices"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // doneDespiteFailure describes a request that is done although an effect has failed. It leaves out the

@@ -3,8 +3,8 @@ package stuck
 import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/advice/finding"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/message/notices"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // AddFailedFiles adds advice for each workflow and folder with files in "error" that no other finding names.

@@ -5,7 +5,7 @@ import (
 	"reflect"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // FindingCache keeps the findings of the last report, because a periodic search would otherwise spend most of its time

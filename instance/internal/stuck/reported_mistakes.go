@@ -3,9 +3,9 @@ package stuck
 import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/advice/finding"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/notices"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // This file explains the mistakes that a program has noticed, and has reported to its instance.

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/notices"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 func TestOneLineOfAHeldBackMessageHasBothWaysOut(t *testing.T) {

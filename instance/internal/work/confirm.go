@@ -9,7 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apierror"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // fenceTarget is an earlier master for whose fence this master waits.

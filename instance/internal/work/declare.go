@@ -8,8 +8,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/service/workload"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // errStartFailed is wrapped by the result's error if COMMAND has declared a failed start.

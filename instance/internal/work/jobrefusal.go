@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/service/units"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // NoteRefusal records that the end of this master's work has refused a delivery of a process. If the process belongs

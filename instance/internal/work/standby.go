@@ -11,9 +11,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
 	"github.com/interlok-ha/interlok-ha/internal/service/workload"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // Maintain does the periodic upkeep of COMMAND. While this instance is eligible to become master, Maintain also keeps a

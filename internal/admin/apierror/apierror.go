@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // New builds an API error from a description of what is wrong, advice for the user, and optional errors to

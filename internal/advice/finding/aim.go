@@ -2,7 +2,7 @@ package finding
 
 import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // Aim sets the flags that choose an instance in the commands of these findings. flagsFor returns them for the place of

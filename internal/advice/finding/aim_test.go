@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // advising returns one finding of the cluster dns, whose only remedy has this command.

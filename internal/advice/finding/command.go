@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // Master is the place of a command that has to run on whichever instance is master.

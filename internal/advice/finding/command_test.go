@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 func TestOnlyTheMasterIsNamed(t *testing.T) {

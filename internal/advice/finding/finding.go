@@ -17,7 +17,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // Draft is a finding that is being written. It is not tied to a cluster until [Draft.Finding] prints its commands. The

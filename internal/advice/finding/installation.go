@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // EachMachine is the place of a command that must not run on all machines at once.

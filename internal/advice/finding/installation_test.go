@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/config"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 func TestASettingIsChangedWhereThatTakesEffect(t *testing.T) {

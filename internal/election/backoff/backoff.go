@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 const (

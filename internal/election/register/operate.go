@@ -5,8 +5,8 @@ import (
 	"context"
 	"crypto/rand"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/election/schemes"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // Init implements `interlok-ha witness init`: it initializes the database as a witness, and returns the

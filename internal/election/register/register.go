@@ -9,8 +9,8 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // A Register is the record that the witness's database stores for a cluster. It names the holder, the

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/host/statedir"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // Machine identifies a machine. Its record has the host name in the first line, and the cards in the second.

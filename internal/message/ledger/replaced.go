@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // A broker that has lost records reuses their offsets, so a message with another stamp replaces the record of its id.

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // An undo is an effect that compensates for another one (profiler.Undo). The handler first stores its decision to run

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // JobsFile is the name of the file in the state directory that contains [Jobs].

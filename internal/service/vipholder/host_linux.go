@@ -13,8 +13,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/service/vip"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // host adds and removes floating addresses on this machine. It adds them as /32 or /128, so that a floating

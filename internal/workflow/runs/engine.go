@@ -22,11 +22,11 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apierror"
 	"github.com/interlok-ha/interlok-ha/internal/advice/finding"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/host/timing"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/meter"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 

@@ -18,9 +18,9 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/instance/testdata/dbvote"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/host/clone"
 	"github.com/interlok-ha/interlok-ha/internal/release"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/system"
 	"github.com/interlok-ha/interlok-ha/witness"

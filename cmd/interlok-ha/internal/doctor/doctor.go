@@ -15,8 +15,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/advice/finding"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/setting"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // Result is the outcome of a check.

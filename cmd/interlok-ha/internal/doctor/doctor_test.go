@@ -12,9 +12,9 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/service/vip"
 	"github.com/interlok-ha/interlok-ha/internal/setting"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // runningMachine returns the machine a, whose instance runs as a slave with the given settings.

@@ -12,7 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // These tests show how the place, the owner and the mode of a file change the result.

@@ -15,8 +15,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/network/probe"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // maxSkew is the largest difference between the clocks of two machines that doctor accepts. Leases do not depend on the

@@ -13,8 +13,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
 	"github.com/interlok-ha/interlok-ha/instance"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // serviceStateHome is where the services of the package keep their state. It is a variable for the tests.

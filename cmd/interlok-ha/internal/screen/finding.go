@@ -8,7 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/advice/escape"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // ForPerson reports whether w is a terminal. Unlike [IsTerminal], it is false for /dev/null, which scripts write to.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // jobsAreOutdated warns of the jobs of timers that need a new `unit setup`. If the units cannot be read it returns

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // giveBack returns the service's units to the user's control when the machine leaves its cluster. It removes the

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/service/workload"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // This file has the checks about the health check.

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/host/statedir"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // This file carries the cluster's id and its present members from a token to the settings, and back.

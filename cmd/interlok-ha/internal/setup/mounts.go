@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // This file finds the entries of ReadWritePaths= that lie below a mount point. systemd mounts each entry onto itself

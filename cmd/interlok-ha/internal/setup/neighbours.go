@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/network/probe"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // askTimeout limits the wait for peers, which may be off, or behind a firewall that is not open yet.

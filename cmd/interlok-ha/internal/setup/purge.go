@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/host/clone"
 	"github.com/interlok-ha/interlok-ha/internal/host/statedir"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // stateFile matches the names that an instance writes in its state directory. The user may keep other files there.

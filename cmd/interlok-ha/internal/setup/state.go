@@ -11,9 +11,9 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/failover"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/host/statedir"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // userSource returns the source from which to load settings as an instance would that the present user starts. The user

@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/instance"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/election/register"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // This file has the checks about a witness database.

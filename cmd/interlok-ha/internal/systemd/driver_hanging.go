@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/service/units"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // A unit that has crashed counts as failed, or restarts, only after systemd has stopped what is left of it. That can

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // This file follows the jobs of timers. No other machine repeats a job that is interrupted.

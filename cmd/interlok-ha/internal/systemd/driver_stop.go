@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/service/units"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // mountedError is an error of Stop after which a file system may still be mounted.

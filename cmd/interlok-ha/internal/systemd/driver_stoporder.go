@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/service/units"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // This file decides which units stop in which order, and whether a stop has succeeded.

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/host/boottime"
 	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // searchInterval is the time between two searches for processes that have left the slice. Each search reads the whole

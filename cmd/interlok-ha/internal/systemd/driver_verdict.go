@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/service/units"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // This file derives the state of the service from the states of its units.

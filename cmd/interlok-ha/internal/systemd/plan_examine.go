@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // This file has the rules by which `unit setup` refuses a unit, or warns of a limit to what it can guarantee for the

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 )
 
 // A group such as Debian's postgresql.service starts well without its parts, and a part that is masked or no longer

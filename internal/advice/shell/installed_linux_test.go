@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/interlok-ha/interlok-ha/internal/shell"
-	"github.com/interlok-ha/interlok-ha/internal/shell/shelltest"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell/shelltest"
 )
 
 func TestOnlyALaterClusterIsNamed(t *testing.T) {
