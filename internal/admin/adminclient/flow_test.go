@@ -17,7 +17,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi/flowline"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowline"
 )
 
 // instanceEnd is the end of a stream at which a test plays the instance.

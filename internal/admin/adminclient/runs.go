@@ -9,7 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi/flowline"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowline"
 )
 
 // StartRun stores a run unless it exists, and returns once it is committed. It fails if the run has another input.

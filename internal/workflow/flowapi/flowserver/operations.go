@@ -14,7 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi/flowline"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowline"
 )
 
 // Config has what the routes of one listener need.

@@ -8,7 +8,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi/flowline"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowline"
 )
 
 // maxRunWaits limits the concurrent requests that wait for the end of a run. Without the limit they could use up all

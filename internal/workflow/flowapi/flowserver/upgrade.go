@@ -10,7 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi/flowline"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowline"
 )
 
 const (
