@@ -1,6 +1,6 @@
 package adminserver
 
-import "github.com/interlok-ha/interlok-ha/internal/workflow/flowapi/flowserver"
+import "github.com/interlok-ha/interlok-ha/internal/workflow/flowserver"
 
 // flowRoutes returns the routes of durable workflows, which share the limits of the listener.
 func (a *api) flowRoutes() (all []route) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi/flowserver"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowserver"
 )
 
 // workflowLister is a [Messages] that can count runs. If reuse is true, it may return an earlier count.

@@ -12,7 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi/flowserver"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowserver"
 )
 
 // serveRoutes serves an engine as an instance does, until ctx ends. It returns when no call uses the engine any more.
