@@ -33,8 +33,9 @@ func TestFlowLinksNoService(t *testing.T) {
 
 	for dependency := range strings.FieldsSeq(string(out)) {
 		dir, isOurs := strings.CutPrefix(dependency, module+"/")
-		if isOurs && dir != "flow" && groupOf(dir) != len(groups)-1 {
-			t.Errorf("package flow links %s, want only packages of the lowest group", dir)
+		isOfAnInstance := !under(dir, "internal") || dir == "internal/workflow/runs"
+		if isOurs && dir != "flow" && isOfAnInstance {
+			t.Errorf("package flow links %s, want only packages under internal, and not the engine", dir)
 		}
 	}
 }
