@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache/internal/fileio/nonblock"
+	"github.com/interlok-ha/interlok-ha/internal/network/nonblock"
 )
 
 // Protocol is the upgrade that an instance offers in its answers to POST /v1/steps. PROTOCOL.md §12 describes it.
