@@ -378,7 +378,8 @@ func TestCopiesAreComparedAtTheLatestPositionThatMostShare(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			result := comparison{copies: []comparedCopy{digestsAt(10, 20), c.peer}}
-			if complete := result.choosePosition(Pos{Epoch: 1, N: c.start}); result.Seq != c.want || complete != c.wantComplete {
+			complete := result.choosePosition(Pos{Epoch: 1, N: c.start})
+			if result.Seq != c.want || complete != c.wantComplete {
 				t.Errorf("record %d, complete: %v; want %d and %v", result.Seq, complete, c.want, c.wantComplete)
 			}
 		})

@@ -361,7 +361,8 @@ func TestDigestOfARecordThatSettles(t *testing.T) {
 
 	a.withReplica(func(r *replica) {
 		entries := r.tables[0]
-		want := digest{Pos: Pos{Epoch: 1, N: saveDigestEvery}, Count: entries.replicatedEntries, Hash: entries.contentDigest}
+		at := Pos{Epoch: 1, N: saveDigestEvery}
+		want := digest{Pos: at, Count: entries.replicatedEntries, Hash: entries.contentDigest}
 
 		if got := entries.savedDigests; len(got) != 1 || got[0] != want {
 			t.Errorf("saved digests = %+v, want only %+v", got, want)

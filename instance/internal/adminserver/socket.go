@@ -216,12 +216,14 @@ func makeFolder(dir string, everybody bool) error {
 	}
 	switch uid, _, known := smallfile.Owner(info); {
 	case info.Mode()&fs.ModeSymlink != 0:
-		return admin.SocketError(nil, fmt.Sprintf("%s is a symbolic link; the socket's folder must be a real one", dir), "remove the link")
+		return admin.SocketError(nil,
+			fmt.Sprintf("%s is a symbolic link; the socket's folder must be a real one", dir), "remove the link")
 	case known && uid != os.Geteuid():
 		return admin.SocketError(nil, fmt.Sprintf("the folder %s belongs to user %d", dir, uid),
 			"set XDG_RUNTIME_DIR to a folder of your own")
 	case known && smallfile.UntrustedMode(info)&open != 0:
-		return admin.SocketError(nil, fmt.Sprintf("the folder %s is open to others (mode %#o)", dir, info.Mode().Perm()),
+		return admin.SocketError(nil,
+			fmt.Sprintf("the folder %s is open to others (mode %#o)", dir, info.Mode().Perm()),
 			"chmod 700 "+dir)
 	}
 	return checkParent(filepath.Dir(dir), above)
@@ -236,7 +238,8 @@ func checkParent(above string, info fs.FileInfo) error {
 		return admin.SocketError(nil, fmt.Sprintf("the folder %s belongs to user %d", above, uid),
 			"set XDG_RUNTIME_DIR to a folder of your own")
 	case known && info.Mode().Perm()&0o002 != 0 && info.Mode()&fs.ModeSticky == 0:
-		return admin.SocketError(nil, fmt.Sprintf("every user can replace folders in %s (mode %#o)", above, info.Mode().Perm()),
+		return admin.SocketError(nil,
+			fmt.Sprintf("every user can replace folders in %s (mode %#o)", above, info.Mode().Perm()),
 			"chmod o-w "+above)
 	}
 	return nil
@@ -254,7 +257,8 @@ func clearPlace(path string) error {
 	}
 	alive, err := admin.IsListening(path)
 	if err != nil {
-		return admin.SocketError(err, fmt.Sprintf("find out whether a process listens on %s: %v", path, admin.Cause(err)), "")
+		return admin.SocketError(err,
+			fmt.Sprintf("find out whether a process listens on %s: %v", path, admin.Cause(err)), "")
 	}
 	if alive {
 		return &admin.Error{Kind: admin.KindRunning, Detail: fmt.Sprintf("another process already answers on %s", path),

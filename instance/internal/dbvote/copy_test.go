@@ -40,7 +40,8 @@ func TestCopy(t *testing.T) {
 
 	a.at = copied
 	a.reigns(3, 5)
-	if r := register.Parse(copied.Value); a.v.Err() != nil || r.ID == register.Parse(original.Value).ID || r.Epoch <= register.LostEpochs {
+	r := register.Parse(copied.Value)
+	if a.v.Err() != nil || r.ID == register.Parse(original.Value).ID || r.Epoch <= register.LostEpochs {
 		t.Fatalf("the master has made %s of the copy: %v", copied.Value, a.v.Err())
 	}
 	b.at, b.voters = original, a.voters
@@ -56,7 +57,9 @@ func TestInitOnCopy(t *testing.T) {
 		Life: "2"}}
 	id, err := register.Init(t.Context(), store)
 	st := store.State
-	if err != nil || id == "old" || register.Home(st) != "two" || register.HomeLife(st) != "2" || register.Parse(st.Value).Epoch <= register.LostEpochs {
+	isAtHome := register.Home(st) == "two" && register.HomeLife(st) == "2"
+	isNew := id != "old" && register.Parse(st.Value).Epoch > register.LostEpochs
+	if err != nil || !isAtHome || !isNew {
 		t.Errorf("the register is %s: %v", st.Value, err)
 	}
 }
@@ -89,7 +92,8 @@ func TestNewHostName(t *testing.T) {
 		{Value: value, Server: "one", Origin: "the host c1"}: true,
 		{Value: value, Server: "two"}:                        false,
 	} {
-		if _, err := register.Look(t.Context(), &copyStore{st}); err == nil || strings.Contains(err.Error(), advice) != want {
+		_, err := register.Look(t.Context(), &copyStore{st})
+		if err == nil || strings.Contains(err.Error(), advice) != want {
 			t.Errorf("for %+v the error is %v", st, err)
 		}
 	}

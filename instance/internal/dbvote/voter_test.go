@@ -29,7 +29,8 @@ type machine struct {
 
 func newMachine(t *testing.T, name byte, at *witness.State, registerID string) *machine {
 	id := heartbeat.InstanceID{name}
-	return &machine{t: t, id: id, at: at, now: time.Hour, v: NewVoter(Config{Self: id, Delay: time.Second, Retries: 5, Quorum: 2, Register: registerID})}
+	voter := NewVoter(Config{Self: id, Delay: time.Second, Retries: 5, Quorum: 2, Register: registerID})
+	return &machine{t: t, id: id, at: at, now: time.Hour, v: voter}
 }
 
 // sends lets a packet leave that asks votes for an epoch, as a master or not.
@@ -225,7 +226,8 @@ func (fixed) Close() error { return nil }
 // 1000 more after a restart of the store.
 func TestLook(t *testing.T) {
 	holder := heartbeat.InstanceID{1}.String()
-	text, err := register.Look(t.Context(), fixed{Value: register.Register{ID: "x", Holder: holder, Term: 4, Epoch: 1003}.String()})
+	stored := register.Register{ID: "x", Holder: holder, Term: 4, Epoch: 1003}
+	text, err := register.Look(t.Context(), fixed{Value: stored.String()})
 	got := shell.Target{}.Sprint(text)
 	if want := "register x; instance " + holder + " had its vote last, under epoch 4"; err != nil || got != want {
 		t.Errorf("%q, %v, want %q", got, err, want)

@@ -77,7 +77,8 @@ func (v *Voter) voteRegister(now time.Duration) (r register.Register, ok bool) {
 		if !isMasterWithPeers || !mayWrite {
 			return r, false
 		}
-		if register.IsCopy(v.stored) && v.cfg.Quorum == 1 { // no other voter could admit a new register, so an operator has to
+		if register.IsCopy(v.stored) && v.cfg.Quorum == 1 {
+			// No other voter could admit a new register, so an operator has to.
 			return r, false
 		}
 

@@ -1,4 +1,4 @@
-// Package vip has the type of a floating address. Package internal/service/vipholder adds and removes the addresses. The
+// Package vip has the type of a floating address. Package vipholder adds and removes the addresses. The
 // type is apart from it, so that package config links no library for netlink.
 package vip
 

@@ -40,7 +40,7 @@ const (
 type Config struct {
 	Cache   Cache
 	Entries Entries // the default cache
-	// Spec returns the settings of the default cache. It may be nil if that has no limit of entries, and replicates all.
+	// Spec returns the settings of the default cache. It may be nil, which stands for the zero value.
 	Spec func() Spec
 	// Spans returns the source of the spans of a new term. It may be nil.
 	Spans    func() SpanSource

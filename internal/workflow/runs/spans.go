@@ -21,8 +21,8 @@ const (
 	StepSpan
 )
 
-// SpanSource reports to the plugins of a profiler that a run or a step begins. key is the key of the run. It returns the
-// context for the steps of a run, and the function that reports the end. The engine makes one call at a time.
+// SpanSource reports to the plugins of a profiler that a run or a step begins. key is the key of the run. It returns
+// the context for the steps of a run, and the function that reports the end. The engine makes one call at a time.
 type SpanSource func(ctx context.Context, kind SpanKind, name, key string) (context.Context, EndSpan)
 
 // EndSpan reports that a run or a step has ended after this time.
