@@ -14,5 +14,6 @@ type (
 var (
 	NewFabric = cachetest.NewFabric
 	NewLab    = cachetest.NewLab
-	Port      = cachetest.Port
 )
+
+const Port = cachetest.Port
