@@ -160,3 +160,45 @@ func TestBacklogSharesItsSyncs(t *testing.T) {
 		}
 	})
 }
+
+// The first file is claimed alone, and the sync of the batch that follows it fails.
+func TestInterruptedClaimIsSyncedBeforeItsDelivery(t *testing.T) {
+	for _, crashes := range []bool{false, true} {
+		t.Run(fmt.Sprint("crash ", crashes), func(t *testing.T) {
+			logOf(t, func(r *rig) {
+				r.options = Options{Dir: r.options.Dir, Renamed: true}
+				r.handle = r.postRows
+				r.uploadRows("a", "c", "b")
+
+				hasFailed := false
+				r.disk.intercept(func(op, path string, do func() error) error {
+					folder := r.short(path)
+					if op != "sync" || (folder != "work/HASH" && folder != "in") {
+						return do()
+					}
+
+					claimed, _ := filepath.Glob(r.path("work/*/[bc]"))
+					switch {
+					case len(claimed) < 2:
+					case hasFailed:
+						r.post("sync " + folder)
+					default:
+						hasFailed = true
+						if crashes {
+							r.ledger.End()
+						}
+						return syscall.EIO
+					}
+					return do()
+				})
+
+				r.promote()
+				if crashes {
+					r.promote()
+				}
+				r.pass(5 * time.Second)
+				r.wantPosts("a", "sync work/HASH", "sync work/HASH", "sync in", "c", "b")
+			})
+		})
+	}
+}
