@@ -1,4 +1,3 @@
-// Package witnesstest lets the tests of other folders use witness/internal/witnesstest.
 package witnesstest
 
 import "github.com/interlok-ha/interlok-ha/witness/internal/witnesstest"
@@ -11,5 +10,4 @@ var (
 	Etcd     = witnesstest.Etcd
 	MariaDB  = witnesstest.MariaDB
 	Postgres = witnesstest.Postgres
-	Run      = witnesstest.Run
 )
