@@ -41,7 +41,7 @@ func TestSwitchoverToNobody(t *testing.T) {
 // would only switch an operation off.
 var (
 	_ interface {
-		adminserver.Node
+		adminserver.Instance
 		AcknowledgeAll(context.Context) ([]string, error)
 		AcknowledgeMessages(context.Context, []string) ([]string, string, error)
 		CancelSwitchover(context.Context) error

@@ -18,12 +18,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rogpeppe/go-internal/testscript"
+	"go.uber.org/goleak"
+
 	"github.com/interlok-ha/interlok-ha/instance/testdata/adminserver"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/test/leaks"
 	"github.com/interlok-ha/interlok-ha/test/system"
-	"github.com/rogpeppe/go-internal/testscript"
-	"go.uber.org/goleak"
 )
 
 func TestMain(m *testing.M) {
@@ -185,7 +186,7 @@ type fake struct {
 	drained atomic.Bool
 }
 
-var _ adminserver.Node = (*fake)(nil)
+var _ adminserver.Instance = (*fake)(nil)
 
 func newFake(root string, args []string) (*fake, string, error) {
 	cluster, name, ok := strings.Cut(args[0], "/")

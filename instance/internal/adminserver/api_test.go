@@ -17,7 +17,7 @@ import (
 )
 
 // ask gives one request to the handlers.
-func ask(node Node, method, path, body string) *httptest.ResponseRecorder {
+func ask(node Instance, method, path, body string) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
 	newAPI(Config{Node: node}, nil).ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader(body)))
 	return w

@@ -34,7 +34,7 @@ type fakeNode struct {
 	hang   bool // Switchover waits for its ctx
 }
 
-var _ Node = (*fakeNode)(nil)
+var _ Instance = (*fakeNode)(nil)
 
 func newFakeNode() *fakeNode {
 	since := admin.Time{Time: time.Date(2026, 11, 21, 10, 12, 19, 123_000_000, time.UTC)}
@@ -170,7 +170,7 @@ func (n *fakeNode) Maintenance(_ context.Context, d time.Duration) error {
 }
 
 // serve runs a server until the test ends, and hands its socket's path back.
-func serve(t *testing.T, node Node, change func(*Server)) (path string, stop func() error) {
+func serve(t *testing.T, node Instance, change func(*Server)) (path string, stop func() error) {
 	t.Helper()
 	path = filepath.Join(system.SocketDir(t), "c", "a.sock")
 	s, err := New(Config{Node: node, SocketPath: path, Log: zerolog.New(zerolog.NewTestWriter(t))})

@@ -64,10 +64,10 @@ type Messages interface {
 	Cancel(ctx context.Context, of admin.MessageRef) (admin.Message, error)
 }
 
-// Node is the instance that the API controls. Its methods must be safe for concurrent use. Operations such as
+// Instance is the instance that the API controls. Its methods must be safe for concurrent use. Operations such as
 // Switchover block until they are complete. They return errors of type [*admin.Error], whose Kind determines
 // the HTTP status.
-type Node interface {
+type Instance interface {
 	// Status returns the current status. It does not wait for the network.
 	Status() admin.Status
 	// Subscribe returns a channel with the events. The first event contains the current state. The channel is
@@ -89,13 +89,13 @@ type Node interface {
 	Maintenance(ctx context.Context, d time.Duration) error
 }
 
-// Forgetter is a [Node] that can remove a silent instance from the voters. The operator requests this if the
+// Forgetter is a [Instance] that can remove a silent instance from the voters. The operator requests this if the
 // instance will not return.
 type Forgetter interface {
 	Forget(ctx context.Context, name string) error
 }
 
-// Waiter is implemented by a [Node] that supports warm standby, in which the command is already running and
+// Waiter is implemented by a [Instance] that supports warm standby, in which the command is already running and
 // waits until the instance is master.
 type Waiter interface {
 	// Wait waits until the instance is master, and returns the environment variables for the term. pid

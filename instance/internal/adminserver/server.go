@@ -31,7 +31,7 @@ const (
 
 // Config contains the settings of a Server.
 type Config struct {
-	Node Node
+	Node Instance
 	// Caches provides the data for /v1/cache. It is nil if the instance has no cache.
 	Caches Caches
 	// Steps records the steps from POST /v1/steps. It is nil if the instance accepts none.

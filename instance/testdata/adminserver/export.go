@@ -4,9 +4,9 @@ package adminserver
 import "github.com/interlok-ha/interlok-ha/instance/internal/adminserver"
 
 type (
-	Caches = adminserver.Caches
-	Config = adminserver.Config
-	Node   = adminserver.Node
+	Caches   = adminserver.Caches
+	Config   = adminserver.Config
+	Instance = adminserver.Instance
 )
 
 var (
