@@ -16,13 +16,13 @@ const (
 	maxClearedMessages = 1000
 )
 
-// Acknowledger is a [Instance] with problems that report a past event, such as a loss of entries. They last until an
+// Acknowledger is an [Instance] with problems that report a past event, such as a loss of entries. They last until an
 // operator acknowledges them.
 type Acknowledger interface {
 	Acknowledge(ctx context.Context) error
 }
 
-// messageAcknowledger is a [Instance] that also has reports about messages. Its AcknowledgeAll takes the place of
+// messageAcknowledger is an [Instance] that also has reports about messages. Its AcknowledgeAll takes the place of
 // [Acknowledger]. Both methods return the keys of the messages whose reports they have cleared. A slave forwards
 // AcknowledgeMessages, and also returns the name of the master that has acted.
 type messageAcknowledger interface {

@@ -12,7 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin/cacheentry"
 )
 
-// backupTaker is a [Instance] that can write a backup.
+// backupTaker is an [Instance] that can write a backup.
 type backupTaker interface {
 	Backup(ctx context.Context, w io.Writer) error
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
-// handoverCanceller is a [Instance] whose handovers can be called off while they wait.
+// handoverCanceller is an [Instance] whose handovers can be called off while they wait.
 type handoverCanceller interface {
 	CancelSwitchover(ctx context.Context) error
 }

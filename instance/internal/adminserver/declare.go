@@ -13,7 +13,7 @@ const (
 	maxReason   = 2048 // bytes
 )
 
-// Declarer is a [Instance] whose command can declare its state. pid is the calling process, or [CommandPID].
+// Declarer is an [Instance] whose command can declare its state. pid is the calling process, or [CommandPID].
 type Declarer interface {
 	Declare(pid int, d admin.Declaration) (admin.DeclarationAnswer, error)
 }

@@ -1,6 +1,6 @@
 // Package adminserver serves the HTTP API of an instance, and its dashboard, on a Unix socket and optionally over TCP.
-// A [Server] serves a [Instance], its [Caches] and its [Steps], which package instance implements. Package admin has the
-// types of the requests and answers.
+// A [Server] serves an [Instance], its [Caches] and its [Steps], which package instance implements. Package admin has
+// the types of the requests and answers.
 //
 // On Linux only the user of the instance and root can use the socket. Its folder has mode 0700 and the
 // socket 0600, and the kernel reports which user connects. Whoever can become that user can use

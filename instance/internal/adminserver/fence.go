@@ -6,8 +6,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
-// FenceConfirmer is a [Instance] to which an operator can confirm that the machine of an earlier master is off. The master
-// then starts its work without fencing that machine.
+// FenceConfirmer is an [Instance] to which an operator can confirm that the machine of an earlier master is off. The
+// master then starts its work without fencing that machine.
 type FenceConfirmer interface {
 	ConfirmFence(ctx context.Context, name string) error
 }

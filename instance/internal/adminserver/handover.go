@@ -11,12 +11,12 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 )
 
-// deadlineDrainer is a [Instance] whose drain can wait for the service until a deadline.
+// deadlineDrainer is an [Instance] whose drain can wait for the service until a deadline.
 type deadlineDrainer interface {
 	DrainBy(ctx context.Context, force bool, deadline time.Time) error
 }
 
-// switchoverWatcher is a [Instance] whose switchover can wait for the service.
+// switchoverWatcher is an [Instance] whose switchover can wait for the service.
 type switchoverWatcher interface {
 	// WatchSwitchover is called before the switchover. Its result waits until the service works on the successor.
 	WatchSwitchover() func(ctx context.Context, successor string) error

@@ -10,7 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
-// Historian is implemented by a [Instance] that records the terms of all masters.
+// Historian is implemented by an [Instance] that records the terms of all masters.
 type Historian interface {
 	History(ctx context.Context) admin.History
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
-// memberStore is a [Instance] that stores the members.
+// memberStore is an [Instance] that stores the members.
 type memberStore interface {
 	Members() admin.Members
 	RemoveMember(ctx context.Context, name string, confirmed bool) error

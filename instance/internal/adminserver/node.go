@@ -89,13 +89,13 @@ type Instance interface {
 	Maintenance(ctx context.Context, d time.Duration) error
 }
 
-// Forgetter is a [Instance] that can remove a silent instance from the voters. The operator requests this if the
+// Forgetter is an [Instance] that can remove a silent instance from the voters. The operator requests this if the
 // instance will not return.
 type Forgetter interface {
 	Forget(ctx context.Context, name string) error
 }
 
-// Waiter is implemented by a [Instance] that supports warm standby, in which the command is already running and
+// Waiter is implemented by an [Instance] that supports warm standby, in which the command is already running and
 // waits until the instance is master.
 type Waiter interface {
 	// Wait waits until the instance is master, and returns the environment variables for the term. pid

@@ -11,7 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 )
 
-// profileSource is implemented by a [Instance] that times the steps of workflows.
+// profileSource is implemented by an [Instance] that times the steps of workflows.
 type profileSource interface {
 	Profile(ctx context.Context, since time.Time) (admin.Profile, error)
 }
