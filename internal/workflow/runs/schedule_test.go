@@ -22,7 +22,7 @@ func TestScheduleSkipsAndWarns(t *testing.T) {
 	} {
 		a, _ := pair(t, nil)
 		var log strings.Builder
-		term := newTerm(&Config{Cache: a.cache(), Log: zerolog.New(&log)}, a.store)
+		term := newTerm(&Config{Cache: a.cache(), Spec: a.cfg.Spec, Log: zerolog.New(&log)}, a.store)
 		q, began := term.queue("report"), time.Date(2026, 6, 1, 0, 0, 0, 0, time.UTC)
 		q.settings = flowapi.Workflow{Name: q.name, Cron: tt.cron, Zone: "Europe/Berlin", SkipMissed: true}
 		q.schedule.times, _ = q.settings.Schedule()
