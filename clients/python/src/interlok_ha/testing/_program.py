@@ -1,4 +1,4 @@
-"""Starts the program interlok-ha, which has the engine, and sends it the commands of internal/workflow/testkit/serve.go."""
+"""Starts the program interlok-ha, which has the engine, and sends it the commands of the Go package testkit."""
 
 import atexit
 import contextlib
