@@ -26,7 +26,10 @@ func giveUp(t *testing.T, socket, id string) {
 			return nil
 		})
 	}()
-	if err := c.Start(t.Context(), flowapi.Run{Workflow: "orders", ID: id, Input: []byte(quote(hostile))}); err != nil {
+
+	// A test may have started the run itself, with another input.
+	err := c.Start(t.Context(), flowapi.Run{Workflow: "orders", ID: id, Input: []byte(quote(hostile))})
+	if err != nil && admin.KindOf(err) != flowapi.KindDiffers {
 		t.Fatal(err)
 	}
 	lab.Wait(t, "the run has begun", soon, func() bool { return len(tasks) > 0 })
