@@ -3,7 +3,7 @@ module github.com/interlok-ha/interlok-ha/profiler/grpc
 go 1.27.0
 
 require (
-	github.com/interlok-ha/interlok-ha v0.0.0-20270108212948-0ef689acfbda
+	github.com/interlok-ha/interlok-ha v0.0.0-20270108220254-aa1ba198702b
 	go.uber.org/goleak v1.3.0
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20261221170044-6871568f69e5
 	google.golang.org/grpc v1.86.0
