@@ -89,10 +89,12 @@ func (o *fileOutline) addFrame(kind frame.Kind, body []byte) (err error) {
 			o.history = w.history
 			o.lastRecord = w.snapshotBase
 		}
+
 	case frame.Snapshot:
 		for len(body) > 8 && err == nil { // each record follows its number
 			body, err = o.addRecord(binary.BigEndian.Uint64(body), body[8:])
 		}
+
 	case frame.Live:
 		var l oplog.BatchHeader
 		l, body, err = oplog.ParseBatchHeader(body)

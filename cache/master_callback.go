@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// A callback is a fence at which no goroutine waits. The goroutine that completes the commit calls its function, which
-// saves waking another one. That is the reader of a slave's acks, or the disk's writer.
+// A callback is a fence for which no goroutine waits. Instead, the goroutine that completes the commit calls the
+// fence's function, which saves a wake-up. The caller is usually the reader of a slave's acks, or the disk's writer.
 
-// callbackTimeout is how long a callback waits for its commit. It has no context, so its caller has to go on with a
-// call of Held, which has one.
+// callbackTimeout is how long a callback waits for its commit. A callback has no context that could end the wait. So
+// after this time it fails, and its caller continues to wait in Held, which takes a context.
 const callbackTimeout = 250 * time.Millisecond
 
 // AfterCommit implements [cachetypes.Amender].
@@ -39,7 +39,7 @@ func (c *master) callBack(fences []*commitGroup) {
 	}
 }
 
-// callBackLater is callBack for a caller that holds the mutex.
+// callBackLater runs callBack in a new goroutine, so its caller may hold the mutex.
 func (c *master) callBackLater(fences []*commitGroup) {
 	if len(fences) > 0 {
 		go c.callBack(fences)

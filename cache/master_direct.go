@@ -3,10 +3,11 @@ package cache
 import "github.com/interlok-ha/interlok-ha/cache/internal/frame"
 
 // Waking a goroutine takes about as long as sending a small frame. So a lone caller that is about to wait for a commit
-// sends its records itself, in place of the senders that it would wake. It never waits for a socket, and leaves the
-// sync to the disk's writer, so that neither a frozen slave nor a hanging disk can block it.
+// sends its records itself, and does not wake the senders. The caller never waits for a socket, and leaves the sync to
+// the disk's writer, so that neither a frozen slave nor a hanging disk can block it.
 
-// maxDirectBytes limits the records that a caller sends itself. The senders encrypt and copy more in parallel.
+// maxDirectBytes is the most that a caller sends itself. Larger frames are left to the senders, which encrypt and copy
+// them in parallel.
 const maxDirectBytes = 8 << 10
 
 // directFrame is a frame that a caller sends. That caller holds the follower's sendMu.
@@ -15,8 +16,8 @@ type directFrame struct {
 	out outFrame
 }
 
-// unlockAndSend is wakeReaders for a caller that is about to wait for a commit. The caller holds the mutex, which
-// unlockAndSend releases.
+// unlockAndSend passes the new records to the slaves and the disk, as wakeReaders does, but sends small frames itself.
+// The caller is about to wait for a commit. It holds the mutex, which unlockAndSend releases.
 func (c *master) unlockAndSend() {
 	c.deferredWake.pending = false
 
@@ -34,17 +35,18 @@ func (c *master) unlockAndSend() {
 	for i := range frames {
 		frames[i].send()
 	}
-	if wakesDisk { // The disk comes last, because the way through a slave is longer.
+	if wakesDisk { // The disk comes last, because a slave's ack takes longer than the local sync.
 		c.disk.wake.notify()
 	}
 }
 
-// takesDirectFrame reports whether a caller should send the next frame. The sender has to be asleep and due to be
-// woken, and the slave has to have acknowledged all earlier records. Several callers are better served by the sender,
-// which collects their records in one frame.
+// takesDirectFrame reports whether a caller should send the next frame itself. The sender has to be asleep and due to
+// be woken, and the slave has to have acknowledged all earlier records. If several callers wait, the sender is quicker,
+// because it collects their records in one frame.
 func (f *follower) takesDirectFrame() bool {
 	c := f.cache
-	if !f.senderSleeps || !f.inSync || f.closed || c.quorum.hadSeveralWaiters {
+	isOpenAndInSync := f.inSync && !f.closed
+	if !f.senderSleeps || !isOpenAndInSync || c.quorum.hadSeveralWaiters {
 		return false
 	}
 
@@ -55,7 +57,8 @@ func (f *follower) takesDirectFrame() bool {
 	return isDue && isSmall && f.Acked == f.cursor.LastRead()
 }
 
-// nextDirectFrame is nextFrame for a caller. The sender sleeps on if the frame leaves nothing for it to do.
+// nextDirectFrame returns the frame that a caller sends itself. It wakes the sender only if there is no such frame, or
+// if a ping has to follow it.
 func (f *follower) nextDirectFrame() outFrame {
 	c := f.cache
 	out := f.nextFrame(false, true)

@@ -2,12 +2,12 @@ package cache
 
 import "slices"
 
-// A master can commit by the quorum alone, as in Raft, so that one slow slave delays no message and no run. A slave
-// that the log lists as in sync relies on having every committed record, and takes over without the proof of the other
-// voters. So such a master lists no slave. See PROTOCOL.md §10.5.
+// A master can commit by the quorum alone, as in Raft, so that one slow slave delays no message and no run. Such a
+// master lists no slave as in sync in its log. A listed slave would assume that it has every committed record, and
+// would take over without the proof of the other voters. See PROTOCOL.md §10.5.
 
-// mayCommitByQuorumAlone reports whether the master can do without one of its slaves in sync, and all of them commit on
-// disk by a quorum, as it does itself.
+// mayCommitByQuorumAlone reports whether a commit need not wait for all slaves in sync. That requires more of them than
+// a commit needs. The master and each of those slaves also have to vote from their disks.
 func (c *master) mayCommitByQuorumAlone() bool {
 	if !c.cfg.votesFromDisk() || c.slavesInSync <= c.slavesNeeded() {
 		return false
@@ -49,6 +49,7 @@ func (c *master) lastRecordByQuorumAlone(acked uint64) uint64 {
 	return min(onDisk[len(onDisk)-disksNeeded], c.lastRecordWithQuorum(0))
 }
 
-// fallsBehind reports whether the slave's last ack has shown it to be more than Config.SocketTimeout behind. Such a
-// slave stays in sync because it answers. Commits wait for it, or else its backlog and the wait of a put would grow.
+// fallsBehind reports whether the slave was more than Config.SocketTimeout behind at its last ack. Such a slave stays
+// in sync, because it answers. Commits then wait for it, because otherwise its backlog would keep growing, and puts
+// would wait ever longer.
 func (f *follower) fallsBehind() bool { return f.lastAckAt-f.catchUpSince > f.cache.cfg.SocketTimeout }

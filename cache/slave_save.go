@@ -5,20 +5,24 @@ import (
 	"time"
 )
 
-// On a slave that votes from its disk, the goroutine that has received records also writes and syncs them, which saves
-// waking the disk's writer, and one of two acks. Nothing is received meanwhile. So the writer keeps that work if the
-// disk is slow, and another goroutine takes over the stream if a save takes long, as during a compaction.
+// On a slave that votes from its disk, the goroutine that receives records also writes and syncs them. That saves
+// waking the disk's writer, and one of two acks. But the slave receives nothing during such a save. So the disk's
+// writer still does the saves if the disk is slow. And if one save takes long, as during a compaction, another
+// goroutine takes over the stream.
 
 const (
-	// quickSync is the longest time that the last sync may have taken, if the receiver is to make the next one.
+	// quickSync is the limit for a quick disk. The receiver saves only if the last sync has taken at most this long.
 	quickSync = time.Millisecond
-	// reliefDelay is how long the stream waits for a save of the receiver.
+	// reliefDelay is how long the receiver's save may take before another goroutine takes over the stream.
 	reliefDelay = 10 * time.Millisecond
 )
 
 // mayReceiverSave reports whether the receiving goroutine should save new records. The caller holds the mutex.
 func (c *slave) mayReceiverSave() bool {
-	return c.cfg.votesFromDisk() && c.hasCaughtUp() && c.disk.lastError == "" && c.disk.syncsQuickly
+	if !c.cfg.votesFromDisk() || !c.hasCaughtUp() {
+		return false
+	}
+	return c.disk.lastError == "" && c.disk.syncsQuickly
 }
 
 // save writes and syncs the received records, which also acknowledges them, unless the disk's writer is busy. It
@@ -40,11 +44,11 @@ func (r *receiver) save() (isStillReceiver bool) {
 
 // relief replaces a receiver whose save takes longer than reliefDelay. Only one save runs at a time.
 type relief struct {
-	takeOver func() // continues to receive
+	takeOver func() // receives the stream in place of the goroutine that is saving
 
 	mu       sync.Mutex // guards the fields below
-	deadline time.Time  // when the present save is too late; zero if none runs, or if it has been replaced
-	timerSet bool       // a timer will call check; it is never stopped, which is cheaper
+	deadline time.Time  // when the present save becomes overdue; zero if none runs, or after takeOver
+	timerSet bool       // a timer will call check; letting it expire is cheaper than stopping it
 }
 
 // begin notes that a save begins.
@@ -69,7 +73,7 @@ func (r *relief) end() (isInTime bool) {
 	return isInTime
 }
 
-// check takes over if a save is too late. If the timer was set for an earlier save, it sets the timer again.
+// check calls takeOver if a save is overdue. If the timer was set for an earlier save, check sets it again.
 func (r *relief) check() {
 	r.mu.Lock()
 	isSaving := !r.deadline.IsZero()

@@ -8,7 +8,8 @@ type backlog struct {
 	offered, unfinished atomic.Int64
 	// isBlocked says that the first unfinished file has failed, and will be tried again.
 	isBlocked atomic.Bool
-	// returns counts the batches that have gone back to the folder "in". Their files precede all earlier offers.
+	// returns counts the batches that were moved back to the folder "in". The returned files have to be delivered
+	// first, so each return invalidates the offers that the scanner has made before.
 	returns atomic.Int64
 }
 

@@ -13,16 +13,17 @@ import (
 // stopPoll is how often a batch checks whether a planned stop has begun.
 const stopPoll = 50 * time.Millisecond
 
-// batch has the claimed files that wait for their turn. A planned stop waits until they are back in the folder "in".
-// So it leaves at most one file in "work", and a successor of any release keeps the order.
+// batch has the claimed files that wait for their turn. A planned stop waits until these files are back in the folder
+// "in". The stop therefore leaves at most one file in "work", and a successor of any release delivers the files in
+// order.
 type batch struct {
 	caller ledger.Caller
-	// number identifies the batch as work that a planned stop waits for.
+	// number identifies the batch in call.Work, which makes a planned stop wait for it.
 	number uint64
 	// emptied is closed when the worker takes the last file.
 	emptied chan struct{}
 
-	mu    sync.Mutex // guards files, also while they are returned
+	mu    sync.Mutex // guards files; returnBatch holds it until it has moved them
 	files []unfinishedFile
 }
 
@@ -74,8 +75,8 @@ func (w *worker) openBatch(ctx context.Context) (*batch, error) {
 	return b, nil
 }
 
-// keepBatch fills a batch, and makes it the worker's. A goroutine watches for a stop, because the worker may be waiting
-// for a handler then.
+// keepBatch puts the files into a batch, and stores it in w.batch. It starts a goroutine that calls returnBatch when a
+// stop begins, because the worker may be waiting for a handler at that time.
 func (w *worker) keepBatch(ctx context.Context, b *batch, files []unfinishedFile) {
 	b.files = files
 	if len(files) == 0 {
@@ -101,8 +102,9 @@ func (w *worker) keepBatch(ctx context.Context, b *batch, files []unfinishedFile
 	})
 }
 
-// returnBatch empties a batch, and moves its files back to the folder "in" for as long as the term lasts. It begins
-// with the newest, and ends at the first one that cannot return, because the files that stay are delivered first.
+// returnBatch empties a batch, and moves its files back to the folder "in" while this instance is still master. Files
+// that stay in "work" are delivered first. So to keep the order, it begins with the newest file, and stops at the first
+// one that it cannot move.
 func (w *worker) returnBatch(b *batch) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -121,9 +123,10 @@ func (w *worker) returnBatch(b *batch) {
 	}
 }
 
-// keepsHash reports whether a file would get the same id again in the folder "in". An earlier master may have begun it.
+// keepsHash reports whether a file would get the same id if it were claimed again from the folder "in". The id must not
+// change, because an earlier master may have begun to deliver the file.
 func (w *worker) keepsHash(file unfinishedFile) bool {
-	if w.options.Marker != "" { // Its marker is gone.
+	if w.options.Marker != "" { // The claim has taken the file's marker, so it would not be claimed again.
 		return false
 	}
 	read, err := w.tree.nextVersion(file.place, version{})

@@ -15,7 +15,8 @@ import (
 type disk interface {
 	mkdir(path string) error
 	rename(from, to string) error
-	// renameFile is like rename for a folder in which others create files. It fails rather than risk replacing one.
+	// renameFile moves a file into a folder in which other programs create files. Unlike rename, it never replaces an
+	// existing target, on any file system.
 	renameFile(from, to string) error
 	sync(path string) error
 	// fuseType returns the type of a folder's file system if that is FUSE, and otherwise "".
@@ -44,7 +45,8 @@ func syncAll(d disk, paths ...string) error {
 	return all.Wait()
 }
 
-// relink moves a file by way of a second name. Unlike a rename, that refuses an existing target on NFS too.
+// relink moves a file by creating a hard link and removing the old name. The link fails if the target exists, even on
+// NFS, where a rename would replace the target.
 func relink(from, to string) error {
 	if err := os.Link(from, to); err != nil {
 		return err

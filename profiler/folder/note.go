@@ -8,17 +8,19 @@ import (
 	"time"
 )
 
-// This file has the notes, which are empty, hidden files in work/HASH. Their names say what is known of the file there.
-// A file that an operator has retried has no note, because it may be corrected.
+// A note is an empty, hidden file in work/HASH, whose name records a fact about the claimed file beside it. A file that
+// an operator has retried has no note, because the operator may have corrected its content.
 
 const (
-	// uncheckedPrefix begins the name of the note that precedes a file. A sender can replace the file between its hash
-	// and its move, so the hash counts only once this note is gone. A hash of Options.Pattern follows, because only
-	// that call of Consume knows whether a file is still to come.
+	// uncheckedPrefix begins the name of an unchecked note, which is created before the file moves in. A sender can
+	// replace the file after it was hashed, so the hash cannot be trusted while this note exists. The name ends with a
+	// hash of Options.Pattern. That identifies the call of Consume that has created the note, and only this call may
+	// remove a folder whose file has not arrived.
 	uncheckedPrefix = ".interlok-unchecked-"
-	// claimPrefix begins the name of the note that the file has had its hash. The hash covers the time of modification,
-	// which can change by itself. So that time follows, in nanoseconds since 1970, and lets any master compare the
-	// content. It also keeps the order of the files.
+	// claimPrefix begins the name of a claim note, which says that the file matched its hash when it was claimed. The
+	// name ends with the file's time of modification, in nanoseconds since 1970. The hash covers that time, which can
+	// change although the content does not. So a master needs the original time to check the content. The times also
+	// give the order of the files.
 	claimPrefix = ".interlok-claimed-"
 )
 
@@ -30,7 +32,8 @@ func claimNote(hash string, modified time.Time) place {
 	return place{workFolder, hash, claimPrefix + strconv.FormatInt(modified.UnixNano(), 10)}
 }
 
-// readNotes returns what the notes among a folder's entries say. modified is zero without a note of a claim.
+// readNotes returns the time in the claim note among a folder's entries, or zero if there is none. It also reports
+// whether there is an unchecked note.
 func readNotes(entries []fs.DirEntry) (modified time.Time, isUnchecked bool) {
 	for _, entry := range entries {
 		digits, isClaim := strings.CutPrefix(entry.Name(), claimPrefix)

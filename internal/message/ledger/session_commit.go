@@ -62,14 +62,15 @@ func (s *Session) Commit(all []Pending) {
 
 // Notifier is a [Store] that can report a commit without a goroutine that waits for it.
 type Notifier interface {
-	// AfterCommit calls then once, when all writes so far are committed. If that fails or takes long, the argument is
-	// false, and Commit has the outcome. Any goroutine may make the call, which must neither block nor lock the store.
+	// AfterCommit calls the function then once, with true when all writes so far are committed. If the commit fails or
+	// takes long, the argument is false, and the caller gets the outcome from Commit. The function may run in any
+	// goroutine, and must neither block nor lock the store.
 	AfterCommit(then func(isCommitted bool))
 }
 
-// BeginCommit is like Commit for the usual case, in which the commit succeeds soon and is all that the answers need. It
-// does not wait, but calls then once, which must not block. If the argument is false, the answers are unchanged, and
-// still have to pass Commit.
+// BeginCommit is a Commit that does not wait. It serves the usual case, in which the answers need only a commit, and
+// that commit succeeds soon. It calls the function then once, which must not block. If isFinal is false, the answers
+// are unchanged, and the caller still has to pass them to Commit.
 func (s *Session) BeginCommit(all []Pending, then func(isFinal bool)) {
 	l := s.ledger
 	store, notifies := l.store.(Notifier)
@@ -97,7 +98,8 @@ func (l *Ledger) saveForPlainCommit(all []Pending) bool {
 	return true
 }
 
-// makeAllFinal makes committed answers final, and returns true. It changes none if the term of one has ended.
+// makeAllFinal makes committed answers final, and returns true. If the term of any answer has ended, it changes
+// nothing, and returns false.
 func (l *Ledger) makeAllFinal(all []Pending) bool {
 	term := l.term.Load()
 	left := l.leaseLeft(term)

@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// One goroutine reads the stream at a time. A lone caller reads its own answer, because that saves waking it. The
-// stream's reading goroutine rests meanwhile. It reads for several callers, and while the program is idle, so that the
-// stream ends when the instance hangs up.
+// One goroutine reads the stream at a time. A lone caller reads its own answer, which saves a wake-up, and the stream's
+// reading goroutine rests meanwhile. That goroutine reads when several callers wait. It also reads while the program is
+// idle, so that the stream ends when the instance closes it.
 
-// restTime is how often the resting goroutine checks whether the stream is left unread.
+// restTime is how often the resting goroutine checks whether a caller reads. If none does, it reads again itself.
 const restTime = 25 * time.Millisecond
 
 // input is the state of the reads of a stream.
@@ -34,7 +34,8 @@ func (s *stream) read(rest time.Duration) {
 	}
 }
 
-// stopReadingIfLone leaves the reading to the next caller if that is likely to be alone, and reports whether it has.
+// stopReadingIfLone reports whether the reading goroutine should rest, and if so sets s.nobodyReads. It rests when no
+// call is open, and the next caller is likely to be alone.
 func (s *stream) stopReadingIfLone() bool {
 	mu.Lock()
 	defer mu.Unlock()
@@ -56,7 +57,7 @@ func (s *stream) awaitTurn(rest time.Duration) {
 	}
 }
 
-// wakeReader makes sure that somebody reads. The caller holds mu.
+// wakeReader wakes the reading goroutine if nobody reads the stream. The caller holds mu.
 func (s *stream) wakeReader() {
 	if s.nobodyReads {
 		s.nobodyReads = false
@@ -64,7 +65,8 @@ func (s *stream) wakeReader() {
 	}
 }
 
-// readUntil reads until the channel has its answer, or the stream has to end. The caller has reset s.nobodyReads.
+// readUntil reads until the channel has its answer, or the stream has to end. The caller has taken over the reading by
+// setting s.nobodyReads to false.
 func (s *stream) readUntil(answer chan verdict) {
 	for len(answer) == 0 && !s.input.hasFailed {
 		s.readOnce()
