@@ -8,6 +8,14 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 )
 
+const (
+	// Readers still see an entry whose removal is not committed. It has left the table, and with that its page of slots,
+	// so such entries have a block of their own, which never has a version.
+	removalsBlock = 0
+	// Each further block is one page of slots.
+	firstPageBlock = 1
+)
+
 // blockReader implements [cachetypes.BlockReader].
 type blockReader struct {
 	named *Named
@@ -21,11 +29,11 @@ func (n *Named) Blocks() cachetypes.Blocks {
 	defer n.cache.mu.Unlock()
 
 	t := n.table()
-	b := cachetypes.Blocks{Versions: slices.Clone(t.slots.pageVersions), BlockReader: blockReader{named: n, table: t}}
-	b.Versions[0] = 0 // The first block also has the entries whose removal is not committed.
+	b := cachetypes.Blocks{BlockReader: blockReader{named: n, table: t}}
+	b.Versions = append([]uint64{removalsBlock: 0}, t.slots.pageVersions...)
 	for at := range n.cache.hiddenWrites.index() {
 		if e := t.peek(at.key); e != nil {
-			b.Versions[e.slot/slotsPerPage] = 0 // The commit changes what readers see, but not the table.
+			b.Versions[firstPageBlock+e.slot/slotsPerPage] = 0 // The commit changes what readers see, but not the table.
 		}
 	}
 	return b
@@ -75,18 +83,17 @@ func (b blockReader) copyEntries(to *entryBatch, block, next int, wanted func(ke
 	defer c.mu.Unlock()
 	now := c.now()
 
-	// Readers still see an entry whose removal is not committed. It has left the table, and with that its block, so it
-	// is reported as part of the first block.
-	if block == 0 && next == 0 {
+	if block == removalsBlock {
 		for at, v := range c.hiddenWrites.index() {
 			isRemovalHidden := at.table == b.table && v.exists && b.table.peek(at.key) == nil
 			if isRemovalHidden && (wanted == nil || wanted(at.key)) {
 				to.add(v.entry)
 			}
 		}
+		return slotsPerPage
 	}
 
-	for page := b.table.slots.pages[block]; next < slotsPerPage; {
+	for page := b.table.slots.pages[block-firstPageBlock]; next < slotsPerPage; {
 		e := page[next].entry
 		next++
 		if e == nil || (wanted != nil && !wanted(e.key())) {

@@ -2,6 +2,7 @@ package cache
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -20,22 +21,31 @@ func TestBlockHasNoVersionWhileOneOfItsWritesIsUncommitted(t *testing.T) {
 	keys := numberedTestKeys(slotsPerPage)
 	a.write("1", asFinished, keys...)
 
-	// The last key lies in the second block. The version 0 stands for no version.
+	// The last key lies in the second page. The version 0 stands for no version.
 	a.putUncommitted(keys[len(keys)-1], "2")
-	if got := a.named().Blocks().Versions[1]; got != 0 {
+	if got := a.named().Blocks().Versions[firstPageBlock+1]; got != 0 {
 		t.Errorf("version before the commit = %d, want 0", got)
 	}
 
 	a.commitWithOwnVote()
-	if a.named().Blocks().Versions[1] == 0 {
+	if a.named().Blocks().Versions[firstPageBlock+1] == 0 {
 		t.Error("the block has no version after the commit")
+	}
+}
+
+func TestEachPageHasAVersionWhileAllWritesAreCommitted(t *testing.T) {
+	a := openMaster(t, byQuorum)
+	a.write("1", asFinished, numberedTestKeys(slotsPerPage)...)
+
+	if got := a.named().Blocks().Versions[firstPageBlock:]; len(got) != 2 || slices.Contains(got, 0) {
+		t.Errorf("versions = %v, want two that are not 0", got)
 	}
 }
 
 func TestBlocksShowAnEntryOnceUntilItsRemovalIsCommitted(t *testing.T) {
 	a := openMaster(t, byQuorum, withOtherCache)
 
-	// There are two blocks, and the first one needs two batches.
+	// There are two pages, and the first one needs two batches.
 	keys := numberedTestKeys(slotsPerPage)
 	a.write(strings.Repeat("v", walkBatchBytes), asFinished, keys[0])
 	a.write("1", asFinished, keys[1:]...)
@@ -70,7 +80,7 @@ func TestWalkOfABlockCopiesLargeValuesInBatches(t *testing.T) {
 	a.write(strings.Repeat("v", walkBatchBytes), asFinished, "first", "second")
 
 	var got []string
-	a.named().Blocks().Walk(0, nil, func(e *Entry) {
+	a.named().Blocks().Walk(firstPageBlock, nil, func(e *Entry) {
 		got = append(got, e.Key)
 		wantCallResult(t, "Remove", a.named().Remove(t.Context(), "second"), nil)
 	})
