@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -214,12 +215,11 @@ func TestCallsEndAtAnotherFrameOrAFailedAnswer(t *testing.T) {
 		{"a failed answer", call, true, errScriptedWrite},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := openCache(t, withID(1), answersAndServes)
 			peer := newScriptedConn(peerSends(tt.first, call))
 			peer.failNextWrite = tt.writeFails
 
 			conn := secure.NewConn(peer, false)
-			err := s.serveCalls(t.Context(), conn, frame.NewReader(conn, maxHello))
+			err := serveCalls(conn, frame.NewReader(conn, maxHello), slices.Clone)
 			if got := len(peer.received(frame.Answer)); got != 0 || !errors.Is(err, tt.want) {
 				t.Errorf("after %s: got %d answers and the error %v, want none and %v", tt.name, got, err, tt.want)
 			}

@@ -17,29 +17,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/port"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
-	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
-	"github.com/interlok-ha/interlok-ha/test/system"
 )
-
-// Ask skips a peer that has no answer, such as one of an earlier release.
-func TestAsk(t *testing.T) {
-	system.MostlyWaits(t)
-	a, _, _ := startThree(t, func(cfg *Config) {
-		if name := cfg.Name; name != "c" {
-			cfg.Answer = func(from netip.AddrPort, q cachetypes.Question) []byte {
-				return fmt.Appendf(nil, "%s got %s of %s from a peer: %v", name, q.Subject, q.Argument, from.IsValid())
-			}
-		}
-	})
-
-	var answers []string
-	for answer := range a.Ask(t.Context(), cachetypes.Question{Subject: "page", Argument: "7"}) {
-		answers = append(answers, string(answer.Body))
-	}
-	if len(answers) != 1 || answers[0] != "b got page of 7 from a peer: true" {
-		t.Errorf("answers = %q, want only that of b", answers)
-	}
-}
 
 func TestDialFailsWithoutAValidWelcome(t *testing.T) {
 	body := welcomeWithLogUpTo(peer2, 3).marshal()
@@ -156,24 +134,6 @@ func TestDetourIsDialledOnlyIfTheDirectAddressFails(t *testing.T) {
 }
 
 func peerAnswers(text string) peerStep { return peerSends(frame.New(frame.Answer, []byte(text))) }
-
-// Peer 2 answers, peer 3 sends records in place of an answer, and peer 4 refuses the connection.
-func TestAskSkipsPeersThatSendNoAnswer(t *testing.T) {
-	gossipBubble(t, func(t *testing.T, n *gossipNet) {
-		s := openCache(t, withID(1))
-		s.meetByGossip(n, peer2, peer3, peer4)
-		s.expectDial(peer2, peerWelcomes(welcomeWithLogUpTo(peer2, 3)), peerAnswers("two"))
-		s.expectDial(peer3, peerWelcomes(welcomeWithLogUpTo(peer3, 3)), peerSends(frameOfRecords(1, 3)))
-
-		var got []string
-		for answer := range s.Ask(t.Context(), cachetypes.Question{}) {
-			got = append(got, string(answer.Body))
-		}
-		if want := []string{"two"}; !slices.Equal(got, want) {
-			t.Errorf("answers = %q, want %q", got, want)
-		}
-	})
-}
 
 // newScriptedCaller returns a slave with room for a single connection for calls, so that each call finds the last one.
 func newScriptedCaller(t *testing.T) *instance {

@@ -1,0 +1,121 @@
+package cache
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
+	"github.com/interlok-ha/interlok-ha/test/system"
+)
+
+// Ask skips a peer that has no answer, such as one of an earlier release.
+func TestAsk(t *testing.T) {
+	system.MostlyWaits(t)
+	a, _, _ := startThree(t, func(cfg *Config) {
+		if name := cfg.Name; name != "c" {
+			cfg.Answer = func(from netip.AddrPort, q cachetypes.Question) []byte {
+				return fmt.Appendf(nil, "%s got %s of %s from a peer: %v", name, q.Subject, q.Argument, from.IsValid())
+			}
+		}
+	})
+
+	var answers []string
+	for answer := range a.Ask(t.Context(), cachetypes.Question{Subject: "page", Argument: "7"}) {
+		answers = append(answers, string(answer.Body))
+	}
+	if len(answers) != 1 || answers[0] != "b got page of 7 from a peer: true" {
+		t.Errorf("answers = %q, want only that of b", answers)
+	}
+}
+
+// Peer 2 answers, peer 3 sends records in place of an answer, and peer 4 refuses the connection.
+func TestAskSkipsPeersThatSendNoAnswer(t *testing.T) {
+	gossipBubble(t, func(t *testing.T, n *gossipNet) {
+		s := openCache(t, withID(1))
+		s.meetByGossip(n, peer2, peer3, peer4)
+		s.expectDial(peer2, peerWelcomes(welcomeWithLogUpTo(peer2, 3)), peerAnswers("two"))
+		s.expectDial(peer3, peerWelcomes(welcomeWithLogUpTo(peer3, 3)), peerSends(frameOfRecords(1, 3)))
+
+		var got []string
+		for answer := range s.Ask(t.Context(), cachetypes.Question{}) {
+			got = append(got, string(answer.Body))
+		}
+		if want := []string{"two"}; !slices.Equal(got, want) {
+			t.Errorf("answers = %q, want %q", got, want)
+		}
+	})
+}
+
+// startAskingPair starts two caches that do not gossip with each other. The second one answers with the argument of a
+// question, and does so too late if the subject is "slow".
+func startAskingPair(t *testing.T, n *gossipNet, keys ...[32]byte) (asker, peer *gossipNode) {
+	configure := func(cfg *Config) {
+		cfg.Keys = keys
+		cfg.Answer = func(_ netip.AddrPort, q cachetypes.Question) []byte {
+			if q.Subject == "slow" {
+				time.Sleep(dialTimeout + time.Second)
+			}
+			return []byte(q.Argument)
+		}
+	}
+	return gossipStart(t, n.host(1), 1, configure), gossipStart(t, n.host(peer2), peer2, configure)
+}
+
+// wantEcho asks the second cache of startAskingPair, and checks the answer and the number of dials so far.
+func (x *gossipNode) wantEcho(text string, dials int) {
+	x.t.Helper()
+	got, err := x.AskAt(x.t.Context(), addrOfPeer(peer2), cachetypes.Question{Subject: "echo", Argument: text})
+	if n := len(x.host.dials()); err != nil || string(got) != text || n != dials {
+		x.t.Errorf("AskAt = %q, %v after %d dials, want %q after %d", got, err, n, text, dials)
+	}
+}
+
+func TestQuestionsShareAnEncryptedConnectionWhileItIsRecentAndOpen(t *testing.T) {
+	gossipBubble(t, func(t *testing.T, n *gossipNet) {
+		asker, peer := startAskingPair(t, n, keyA)
+		defer asker.stop()
+		defer peer.stop()
+
+		asker.wantEcho("first", 1)
+		synctest.Sleep(maxIdleTime - time.Second)
+		asker.wantEcho("soon afterwards", 1)
+		synctest.Sleep(maxIdleTime)
+		asker.wantEcho("after a pause", 2)
+
+		// A peer of release 0.14.0 closes each connection after its answer.
+		peer.guard.Disconnect()
+		asker.wantEcho("after the peer has hung up", 3)
+	})
+}
+
+func TestEachQuestionInPlaintextHasItsOwnConnection(t *testing.T) {
+	gossipBubble(t, func(t *testing.T, n *gossipNet) {
+		asker, peer := startAskingPair(t, n)
+		defer asker.stop()
+		defer peer.stop()
+
+		asker.wantEcho("first", 1)
+		asker.wantEcho("second", 2)
+	})
+}
+
+func TestLateAnswerIsNeitherAwaitedTwiceNorTakenForTheNextOne(t *testing.T) {
+	gossipBubble(t, func(t *testing.T, n *gossipNet) {
+		asker, peer := startAskingPair(t, n, keyA)
+		defer asker.stop()
+		defer peer.stop()
+		asker.wantEcho("first", 1)
+
+		_, err := asker.AskAt(t.Context(), addrOfPeer(peer2), cachetypes.Question{Subject: "slow", Argument: "late"})
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("AskAt = %v, want %v", err, os.ErrDeadlineExceeded)
+		}
+		asker.wantEcho("next", 2)
+	})
+}
