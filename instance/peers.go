@@ -27,11 +27,18 @@ func (n *Node) askPeers(ctx context.Context) iter.Seq[peerinfo.Answer] {
 	return peerinfo.Decode(n.cache.Ask(ctx, cachetypes.Question{Subject: peerinfo.About}))
 }
 
+// askHistories is like askPeers, but the answers may have only the history.
+func (n *Node) askHistories(ctx context.Context) iter.Seq[peerinfo.Answer] {
+	return peerinfo.Decode(n.cache.Ask(ctx, cachetypes.Question{Subject: peerinfo.History}))
+}
+
 // answerPeer answers the question of the peer whose cache has the address from.
 func (n *Node) answerPeer(from netip.AddrPort, q cachetypes.Question) []byte {
 	switch q.Subject {
 	case peerinfo.About:
 		return n.about().Encode()
+	case peerinfo.History:
+		return peerinfo.Answer{History: n.history.View()}.Encode()
 	case "": // UPGRADE(0.14.0): That release names no subject, and gets the profile only in its master's answer.
 		a := n.about()
 		if n.manager.Guard().Open() {

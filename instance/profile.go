@@ -48,13 +48,13 @@ func (a api) Profile(ctx context.Context, since time.Time) (admin.Profile, error
 	defer cancel()
 
 	terms := make(chan []admin.Term, 1)
-	go func() { terms <- a.history.Combined(ctx).Terms }()
+	go func() { terms <- a.history.CombinedTerms(ctx) }()
 
 	report := a.profile.Report(ctx, since)
 	isEarlier := func(t admin.Term) bool { return t.To != nil && t.To.Before(report.Since.Time) }
 	report.Terms = append([]admin.Term{}, slices.DeleteFunc(<-terms, isEarlier)...)
-	if master := a.Status().Master; master != nil {
-		report.Instance = master.Name
+	if name := a.localFacts(a.view()).MasterName(); name != "" {
+		report.Instance = name
 	}
 	return report, nil
 }

@@ -106,7 +106,7 @@ func (n *Node) openStore() (saved election.State, err error) {
 		DeclaredFailure:  func() bool { return n.command != nil && n.command.StartFailure() != "" },
 
 		Status: n.Status,
-		Ask:    n.askPeers,
+		Ask:    n.askHistories,
 	})
 
 	n.loss = events.OpenLossRecord(filepath.Join(s.StateDir, "lost"))

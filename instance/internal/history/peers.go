@@ -57,18 +57,11 @@ func (h *History) views(ctx context.Context) (views []admin.History, complete bo
 func (h *History) Combined(ctx context.Context) admin.History {
 	views, _ := h.views(ctx)
 	all := admin.History{
-		Terms:    merge(views),
+		Terms:    h.termsOf(views),
 		Changes:  []admin.Change{},
 		Instance: h.cfg.Name,
 		ID:       h.cfg.ID.String(),
 		Now:      admin.Time{Time: time.Now()},
-	}
-	for i := range all.Terms {
-		mergeUnseen(&all.Terms[i], all.Terms, views)
-		mergeOutages(&all.Terms[i], views, h.cfg.Lease)
-	}
-	if !h.cfg.EpochsGrow {
-		slices.SortStableFunc(all.Terms, func(a, b admin.Term) int { return a.From.Compare(b.From.Time) })
 	}
 
 	st := h.cfg.Status()
@@ -89,4 +82,23 @@ func (h *History) Combined(ctx context.Context) admin.History {
 	slices.Sort(all.Unheard)
 	all.Unheard = slices.Compact(all.Unheard)
 	return all
+}
+
+// CombinedTerms returns only the terms of [History.Combined], which need no status.
+func (h *History) CombinedTerms(ctx context.Context) []admin.Term {
+	views, _ := h.views(ctx)
+	return h.termsOf(views)
+}
+
+// termsOf merges the terms in the histories of several instances.
+func (h *History) termsOf(views []admin.History) []admin.Term {
+	terms := merge(views)
+	for i := range terms {
+		mergeUnseen(&terms[i], terms, views)
+		mergeOutages(&terms[i], views, h.cfg.Lease)
+	}
+	if !h.cfg.EpochsGrow {
+		slices.SortStableFunc(terms, func(a, b admin.Term) int { return a.From.Compare(b.From.Time) })
+	}
+	return terms
 }

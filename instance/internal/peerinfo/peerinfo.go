@@ -1,5 +1,5 @@
 // Package peerinfo has the questions that instances ask each other, and the answer about an instance's history, members
-// and settings. There is one question for all three, and each release ignores the fields that later ones have added.
+// and settings. Each release ignores the fields that later ones have added.
 package peerinfo
 
 import (
@@ -14,10 +14,12 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/release"
 )
 
-// These are the subjects of the questions. Package profile answers all but the first.
+// These are the subjects of the questions. Package profile answers those about the profile.
 const (
 	// About requests an [Answer].
 	About = "about"
+	// History requests an [Answer] that needs only the history. That spares the peer reading its files of settings.
+	History = "history"
 	// ProfileIndex requests the list of the profile's pages, and ProfilePage the page with an id.
 	ProfileIndex = "profile-index"
 	ProfilePage  = "profile-page"
