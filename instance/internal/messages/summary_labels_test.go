@@ -1,6 +1,7 @@
 package messages
 
 import (
+	"encoding/json"
 	"fmt"
 	"testing"
 
@@ -47,4 +48,48 @@ func TestSearchByLabelFollowsChangesInAllBlocks(t *testing.T) {
 
 	store(307, "7", true)
 	wantFound("customer=7", 3, 1)
+}
+
+// BenchmarkViews measures two answers for the dashboard among 73,000 orders, of which each customer has 20.
+func BenchmarkViews(b *testing.B) {
+	m := newMaster(b, keeping(1_000_000))
+	m.order("o", nil)
+	f, _ := m.get("o")
+	r := f.Record()
+	for n := range 73_000 {
+		r.Key = fmt.Sprint("o-", n)
+		r.Trace.Labels = []record.Label{
+			{Name: "customer", Value: fmt.Sprint(n % 3650)},
+			{Name: "reference", Value: fmt.Sprint("PO/", n)},
+			{Name: "shop", Value: "north"},
+		}
+		f.SetRecord(&r, new([]byte))
+		value, err := f.MarshalBinary()
+		m.must(err)
+		_, err = m.entries.Write(b.Context(), r.Key, value, false)
+		m.must(err)
+	}
+	m.both()
+
+	search := func() admin.MessagePage {
+		return m.List(b.Context(), admin.MessageQuery{Label: "customer=7", Limit: 100})
+	}
+	if got := search().Matches; got != 20 {
+		b.Fatalf("%d orders were found, want 20", got)
+	}
+
+	b.Run("label", func(b *testing.B) {
+		for b.Loop() {
+			_, err := json.Marshal(search())
+			m.must(err)
+		}
+	})
+	b.Run("show", func(b *testing.B) {
+		for b.Loop() {
+			detail, err := m.Show(b.Context(), admin.MessageRef{ID: "o-7"}, true)
+			m.must(err)
+			_, err = json.Marshal(detail)
+			m.must(err)
+		}
+	})
 }
