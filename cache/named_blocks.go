@@ -42,6 +42,27 @@ func (n *Named) Blocks() cachetypes.Blocks {
 // Walk calls visit for the entries of one block, as [Named.Walk] does for all. It neither copies nor visits an entry
 // for whose key wanted returns false. wanted may be nil. It must be quick, because the cache is locked while it runs.
 func (b blockReader) Walk(block int, wanted func(key string) bool, visit func(*Entry)) {
+	b.walk(block, entrySelection{key: wanted}, func(_ byte, e *Entry) { visit(e) })
+}
+
+// WalkPlaces calls visit for the entries at some places of one block, or for all if places is nil.
+func (b blockReader) WalkPlaces(block int, places []byte, visit func(place byte, e *Entry)) {
+	b.walk(block, entrySelection{places: places}, visit)
+}
+
+// entrySelection selects entries of a block. A field that is nil excludes none.
+type entrySelection struct {
+	key    func(string) bool
+	places []byte
+}
+
+func (s entrySelection) hasKey(key string) bool { return s.key == nil || s.key(key) }
+
+func (s entrySelection) hasPlace(place byte) bool {
+	return s.places == nil || slices.Contains(s.places, place)
+}
+
+func (b blockReader) walk(block int, wanted entrySelection, visit func(place byte, e *Entry)) {
 	copied := entryBatchPool.Get().(*entryBatch)
 	defer entryBatchPool.Put(copied)
 
@@ -49,12 +70,13 @@ func (b blockReader) Walk(block int, wanted func(key string) bool, visit func(*E
 		next = b.copyEntries(copied, block, next, wanted)
 		for i := range copied.entries {
 			if e := &copied.entries[i]; !b.named.hidesMessage(e.Key, e.Value) {
-				visit(e)
+				visit(copied.places[i], e)
 			}
 		}
 
 		clear(copied.entries)
 		copied.entries = copied.entries[:0]
+		copied.places = copied.places[:0]
 		copied.values = copied.values[:0]
 	}
 }
@@ -62,22 +84,24 @@ func (b blockReader) Walk(block int, wanted func(key string) bool, visit func(*E
 // entryBatch has copies of entries, whose values share one buffer.
 type entryBatch struct {
 	entries []Entry
+	places  []byte // the place of each entry in its block
 	values  []byte
 }
 
 var entryBatchPool = sync.Pool{New: func() any { return &entryBatch{values: []byte{}} }}
 
 // add appends an entry to the batch, and copies its value into the batch's buffer.
-func (to *entryBatch) add(e Entry) {
+func (to *entryBatch) add(place byte, e Entry) {
 	at := len(to.values)
 	to.values = append(to.values, e.Value...)
 	e.Value = to.values[at:len(to.values):len(to.values)]
 	to.entries = append(to.entries, e)
+	to.places = append(to.places, place)
 }
 
 // copyEntries copies the entries of a block to a batch, beginning at the index next. It returns the index at which the
 // following call continues.
-func (b blockReader) copyEntries(to *entryBatch, block, next int, wanted func(key string) bool) int {
+func (b blockReader) copyEntries(to *entryBatch, block, next int, wanted entrySelection) int {
 	c := b.named.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -86,22 +110,23 @@ func (b blockReader) copyEntries(to *entryBatch, block, next int, wanted func(ke
 	if block == removalsBlock {
 		for at, v := range c.hiddenWrites.index() {
 			isRemovalHidden := at.table == b.table && v.exists && b.table.peek(at.key) == nil
-			if isRemovalHidden && (wanted == nil || wanted(at.key)) {
-				to.add(v.entry)
+			if isRemovalHidden && wanted.hasKey(at.key) {
+				to.add(0, v.entry) // All share the place 0, so any list of this block's places selects them.
 			}
 		}
 		return slotsPerPage
 	}
 
 	for page := b.table.slots.pages[block-firstPageBlock]; next < slotsPerPage; {
-		e := page[next].entry
+		place := byte(next)
 		next++
-		if e == nil || (wanted != nil && !wanted(e.key())) {
+		e := page[place].entry
+		if e == nil || !wanted.hasPlace(place) || !wanted.hasKey(e.key()) {
 			continue
 		}
 
 		if seen, ok := b.committedEntry(e.key(), e, now); ok {
-			to.add(seen)
+			to.add(place, seen)
 		}
 		if len(to.values) >= walkBatchBytes {
 			break

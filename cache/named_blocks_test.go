@@ -74,6 +74,21 @@ func TestWalkOfABlockVisitsOnlyWantedKeys(t *testing.T) {
 	wantKeysInAnyOrder(t, "the walk through all blocks", got, "wanted", "wanted and removed")
 }
 
+func TestWalkOfPlacesVisitsOnlyTheirEntries(t *testing.T) {
+	a := openMaster(t)
+	a.write("1", asFinished, numberedTestKeys(slotsPerPage/2)...)
+	blocks := a.named().Blocks()
+
+	placeOf := map[string]byte{}
+	blocks.WalkPlaces(firstPageBlock, nil, func(place byte, e *Entry) { placeOf[e.Key] = place })
+	a.write("a longer value", asFinished, "7")
+
+	var got []string
+	places := []byte{placeOf["70"], placeOf["7"]}
+	blocks.WalkPlaces(firstPageBlock, places, func(_ byte, e *Entry) { got = append(got, e.Key) })
+	wantKeysInAnyOrder(t, "WalkPlaces", got, "7", "70")
+}
+
 // An entry that is removed before its batch is copied is not visited. That shows where a batch ends.
 func TestWalkOfABlockCopiesLargeValuesInBatches(t *testing.T) {
 	a := openMaster(t)

@@ -15,6 +15,10 @@ type BlockReader interface {
 	// Walk calls visit for each entry of a block whose key is wanted. The function wanted may be nil. It must be quick,
 	// because the cache is locked while it runs.
 	Walk(block int, wanted func(key string) bool, visit func(*Entry))
+	// WalkPlaces is like Walk, but selects the entries by their places in the block, or all if places is nil. That is
+	// quicker, because it touches no other entry. An entry keeps its place until it is removed. Several entries may
+	// share a place in a block without a version.
+	WalkPlaces(block int, places []byte, visit func(place byte, e *Entry))
 	// Peek returns a copy of an entry.
 	Peek(key string) (Entry, bool)
 }
