@@ -51,23 +51,29 @@ func (f *figures) percentiles() percentiles {
 		return percentiles{}
 	}
 
-	h := hdr.Import(&hdr.Snapshot{
-		LowestTrackableValue:  int64(resolution),
-		HighestTrackableValue: int64(longest),
-		SignificantFigures:    digits,
-		Counts:                f.bins[:],
-	})
-	at := func(percent int64) int64 {
-		// The library rounds a rank to the nearest run, and would so miss the slowest one of 60. This rounds it up.
-		count := max(1, h.TotalCount())
-		rank := (count*percent + 99) / 100
-		upper := time.Duration(h.ValueAtPercentile(100 * float64(rank) / float64(count)))
+	var count int64
+	for _, n := range &f.bins {
+		count += n
+	}
 
-		// The library returns the upper end of a bin, and the middle is nearer to its values.
-		width := max(resolution, time.Duration(1)<<math.Ilogb(float64(max(1, upper-1)))/16)
-		return micros(min(upper-width/2, f.max))
+	at := func(percent int64) int64 {
+		rank := (count*percent + 99) / 100 // Rounding to the nearest run would miss the slowest one of 60.
+		bin := 0
+		for seen := f.bins[0]; seen < rank; seen += f.bins[bin] {
+			bin++
+		}
+		return micros(min(middleOfBin(bin), f.max))
 	}
 	return percentiles{at(50), at(99)}
+}
+
+// middleOfBin returns the duration that stands for the values of a bin. The first 32 bins have the width resolution,
+// and the width then doubles after each 16 bins.
+func middleOfBin(bin int) time.Duration {
+	doublings := max(0, bin/16-1)
+	width := resolution << doublings
+	start := time.Duration(bin-16*doublings) * width
+	return start + width/2 - 1
 }
 
 // micros rounds a duration to microseconds, but not to 0.
