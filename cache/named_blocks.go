@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// Readers still see an entry whose removal is not committed. It has left the table, and with that its page of slots,
-	// so such entries have a block of their own, which never has a version.
+	// Readers still see an entry whose removal is not committed. It has left the table, and with that its page of
+	// slots, so such entries have a block of their own, which never has a version.
 	removalsBlock = 0
 	// Each further block is one page of slots.
 	firstPageBlock = 1
@@ -33,7 +33,8 @@ func (n *Named) Blocks() cachetypes.Blocks {
 	b.Versions = append([]uint64{removalsBlock: 0}, t.slots.pageVersions...)
 	for at := range n.cache.hiddenWrites.index() {
 		if e := t.peek(at.key); e != nil {
-			b.Versions[firstPageBlock+e.slot/slotsPerPage] = 0 // The commit changes what readers see, but not the table.
+			// The commit changes what readers see, but not the table.
+			b.Versions[firstPageBlock+e.slot/slotsPerPage] = 0
 		}
 	}
 	return b
