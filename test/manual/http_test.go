@@ -88,17 +88,16 @@ func (b body) describe(title string) string {
 const introduction = "# HTTP API\n\n" +
 	"Each instance serves the API on its Unix socket, and over TCP if `failover.admin.listen` is set. " +
 	"[monitor.md](../monitor.md#the-http-api) has examples.\n\n" +
-	"This page lists the [routes](#routes) and the [errors](#errors), and the fields of " +
-	"[deliveries](#deliverybegin), of a [step](#step) and of an [error](#problem). " +
-	"The fields of all other types are in " +
-	"[openapi.json](../../instance/internal/adminserver/openapi.json), which each " +
-	"instance serves at `/v1/openapi.json`. The Go packages [admin](../../internal/admin) and " +
-	"[flowapi](../../internal/workflow/flowapi) explain those fields: try `go doc ./internal/admin Status`. " +
-	"Later releases may add fields to the answers. " +
-	"A parameter that several routes share is explained at the first of them.\n\n" +
-	"Each route has an access level, which says who may call it over TCP. " +
-	"[SECURITY.md](../../SECURITY.md) has the details, and the rules for the Unix socket.\n\n" +
-	"| access | who may call |\n|---|---|\n" +
+	"This page lists the [routes](#routes), the [errors](#errors) and [some JSON types](#types). The other types are " +
+	"in [openapi.json](../../instance/internal/adminserver/openapi.json), which each instance serves at " +
+	"`/v1/openapi.json`. The Go packages [admin](../../internal/admin) and " +
+	"[flowapi](../../internal/workflow/flowapi) explain the fields: try `go doc ./internal/admin Status`. Later " +
+	"releases may add fields to the answers. A parameter that several routes share is explained only at the first " +
+	"route.\n\n" +
+	"Each route has an access level, which says who may call it over TCP. [SECURITY.md](../../SECURITY.md) has the " +
+	"details, and the rules for the Unix socket.\n\n" +
+	"| access | who may call |\n" +
+	"|---|---|\n" +
 	"| open | anybody, but a caller without the API token gets " +
 	"[only codes, counts and names](../../SECURITY.md#what-a-stranger-reads) |\n" +
 	"| token | a caller with the API token, which is in `failover.admin.token.file` |\n"
@@ -120,7 +119,9 @@ func TestReference(t *testing.T) {
 			}
 		}
 	}
-	page += "\n## Errors\n\nAn error is a [Problem](#problem) as in RFC 9457.\n" + Header("status", "`kind`", "meaning")
+	page += "\n## Errors\n\n" +
+		"The body of an error is a [Problem](#problem), as defined in RFC 9457.\n" +
+		Header("status", "`kind`", "meaning")
 	kinds := regexp.MustCompile(`(?m)Kind = "(.*)" +// (.*): (\d{3})$`)
 	for _, m := range kinds.FindAllStringSubmatch(read(t, "internal/admin/fault.go"), -1) {
 		page += Row(m[3], Code(m[1]), m[2])
@@ -176,9 +177,9 @@ func (op operation) describeParameters(route string, firstRoutes map[string]stri
 			continue
 		}
 
-		item := fmt.Sprintf("\n- `?%s=` (%s): %s", p.Name, p.Schema, p.Description)
+		item := fmt.Sprintf("\n- `?%s=` (%s): %s.", p.Name, p.Schema, p.Description)
 		if p.Schema.Default != nil {
-			item += fmt.Sprintf(" (default: %v)", p.Schema.Default)
+			item += fmt.Sprintf(" The default is %v.", p.Schema.Default)
 		}
 
 		if first, ok := firstRoutes[item]; ok {

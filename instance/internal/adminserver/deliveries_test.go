@@ -15,9 +15,9 @@ import (
 var deliveryOperations = []operation{
 	{
 		path: admin.DeliveriesBegin, methods: "POST",
-		summary: fmt.Sprintf("Begin an attempt to process a message, unless that has ended or is in progress. The "+
-			"attempt expires when no request has named it for %v. Each request under `/v1/deliveries` can have "+
-			"1 MiB, and can be sent again if its answer is lost", admin.MaxSilence),
+		summary: fmt.Sprintf("Begin an attempt to process a message, unless the message has ended or is being "+
+			"processed. The attempt expires if no request refers to it for %v. Each request under `/v1/deliveries` "+
+			"is limited to 1 MiB, and is safe to repeat if its answer is lost", admin.MaxSilence),
 		body: admin.DeliveryBegin{}, answers: map[int]any{200: admin.DeliveryAnswer{}},
 		tries: []try{
 			{admin.DeliveriesBegin, `{"attempt":"a","workflow":"orders","id":"o-17"}`, 200},
@@ -27,8 +27,8 @@ var deliveryOperations = []operation{
 	},
 	{
 		path: admin.DeliveriesEffect, methods: "POST",
-		summary: "Return the stored outcome of an effect, or else commit its start, and return its idempotency key. " +
-			"A message can have 1,000 effects",
+		summary: "Begin an effect, such as a payment: commit its start, and return its idempotency key. If the " +
+			"effect already has a stored outcome, return that outcome instead. A message can have 1,000 effects",
 		body: admin.EffectBegin{}, answers: map[int]any{200: admin.DeliveryAnswer{}},
 		tries: []try{
 			{admin.DeliveriesEffect, `{"attempt":"a","call":1,"name":"charge"}`, 200},
@@ -37,20 +37,21 @@ var deliveryOperations = []operation{
 	},
 	{
 		path: admin.DeliveriesEffectEnd, methods: "POST",
-		summary: "Record the outcome of an effect. If the results of the message exceed 64 KiB, it is given up",
-		body:    admin.EffectEnd{}, answers: map[int]any{200: admin.DeliveryAnswer{}},
+		summary: "Record the outcome of an effect. If the results of a message's effects exceed 64 KiB in total, the " +
+			"message is given up",
+		body: admin.EffectEnd{}, answers: map[int]any{200: admin.DeliveryAnswer{}},
 		tries: []try{{admin.DeliveriesEffectEnd, `{"attempt":"a","call":1,"outcome":"completed","value":[1]}`, 200}},
 	},
 	{
 		path: admin.DeliveriesEnd, methods: "POST",
-		summary: "End an attempt, and wait for the commit. The answer is 409 while an effect is in progress, and if " +
-			"the message cannot end, because an effect was refused or the value exceeds 64 KiB",
+		summary: "End an attempt, and wait for the commit. The answer is 409 while an effect is in progress. It is " +
+			"also 409 if the message cannot end, because an effect was refused or `value` exceeds 64 KiB",
 		body: admin.DeliveryEnd{}, answers: map[int]any{200: admin.DeliveryAnswer{}},
 		tries: []try{{admin.DeliveriesEnd, `{"attempt":"a","outcome":"failed","error":"down"}`, 200}},
 	},
 	{
 		path: admin.DeliveriesRenew, methods: "POST",
-		summary: "Keep attempts from expiring, and extend the time for which their effects may run",
+		summary: "Keep the listed attempts from expiring, and extend the time for which their effects may run",
 		body:    admin.DeliveryRenewal{}, answers: map[int]any{200: admin.RenewalAnswer{}},
 		tries: []try{{admin.DeliveriesRenew, `{"attempts":["a"]}`, 200}, {admin.DeliveriesRenew + "?x=1", `{}`, 400}},
 	},

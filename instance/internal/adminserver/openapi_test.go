@@ -55,157 +55,162 @@ type (
 
 var parameters = map[string]object{
 	"serviceWaitMs": {
-		"description": "the longest time, counted from the request, that a switchover or the drain of a master " +
-			"waits until the service has worked on the successor for five seconds. After that time, or after ten " +
-			"minutes, the request fails, and the handover is not undone. With 0 the request does not wait for the " +
-			"service",
+		"description": "A switchover, or the drain of a master, waits until the service has worked on the new master " +
+			"for five seconds. This parameter limits that wait, counted from the request, and the limit is at most " +
+			"ten minutes. At the limit the request fails, but the handover is not undone. With 0 the request does " +
+			"not wait for the service",
 		"schema": object{"type": "integer", "minimum": 0},
 	},
 	"after": {
-		"description": "only keys after this one; pass the field `next` of the previous page",
-		"schema":      object{"type": "string"},
+		"description": "Select only keys after this key. To get the next page, pass the field `next` of the previous " +
+			"page",
+		"schema": object{"type": "string"},
 	},
 	"afterEncoding": {
-		"description": "set this if the parameter `after` is encoded in base64",
+		"description": "Set this if the parameter `after` is encoded in base64",
 		"schema":      object{"type": "string", "enum": []string{"base64"}},
 	},
 	"order": {
-		"description": "by default the list is sorted by key, so each page has to read the whole cache. An unsorted " +
-			"list is cheaper: pass `any` for the first page, and then the field `order` of the previous page",
+		"description": "Pass `any` to get an unsorted list, which is cheaper, because sorting by key reads the whole " +
+			"cache for each page. For each further page, pass the field `order` of the previous page",
 		"schema": object{"type": "string"},
 	},
 	"limit": {
-		"description": "the greatest number of entries on a page",
+		"description": "Return at most this many entries on a page",
 		"schema":      object{"type": "integer", "minimum": 1, "maximum": admin.MaxPage, "default": defaultPage},
 	},
 	"state": {
-		"description": "only entries of this state",
+		"description": "Select only entries in this state",
 		"schema":      object{"type": "string", "enum": []string{"in-flight", "done", "failed"}},
 	},
-	"workflow": {"description": "only messages of this workflow", "schema": object{"type": "string"}},
+	"workflow": {"description": "Select only the messages of this workflow", "schema": object{"type": "string"}},
 	"olderMs": {
-		"description": "only entries that were last written at least this many milliseconds ago",
+		"description": "Select only entries that were last written at least this many milliseconds ago",
 		"schema":      object{"type": "integer", "minimum": 1},
 	},
 	"orphans": {
-		"description": "list only orphans, which are entries that a former master had and the current master lacks",
+		"description": "List only orphans, which are entries that a former master had and the current master lacks",
 		"schema":      object{"type": "boolean"},
 	},
 	"copies": {
-		"description": "compare the copies even if an entry has the key `digest`",
+		"description": "Compare the copies even if an entry has the key `digest`",
 		"schema":      object{"type": "integer", "enum": []int{1}},
 	},
 	"export": {
-		"description": "stream all entries with their values, one CacheLine on each line",
+		"description": "Stream all entries with their values, one `CacheLine` on each line",
 		"schema":      object{"type": "boolean"},
 	},
 	"orphan": {
-		"description": "act on the key's orphans, which are versions of the entry that only former masters had. GET " +
+		"description": "Act on the key's orphans, which are versions of the entry that only former masters had. GET " +
 			"returns the newest orphan, and DELETE removes them all",
 		"schema": object{"type": "boolean"},
 	},
 	"inFlight": {
-		"description": "mark the entry as unfinished, so that it is never evicted and never expires",
+		"description": "Mark the entry as unfinished, so that it is never evicted and never expires",
 		"schema":      object{"type": "boolean"},
 	},
 	"timeoutMs": {
-		"description": "how many milliseconds the request may take",
+		"description": "The request times out after this many milliseconds",
 		"schema":      object{"type": "integer", "minimum": 1, "default": apihttp.DefaultTimeout.Milliseconds()},
 	},
-	"cache": {"description": "name of a cache; FAILOVER_CACHE if left out", "schema": object{"type": "string"}},
+	"cache": {
+		"description": "Use the cache with this name. The default is FAILOVER_CACHE",
+		"schema":      object{"type": "string"},
+	},
 
 	"watch": {
-		"description": "stream the changes from now on, one CacheChange on each line; only `from` and `prefix` can " +
-			"be combined with this",
+		"description": "Stream the changes from now on, one `CacheChange` on each line. You can combine `watch` only " +
+			"with `from` and `prefix`",
 		"schema": object{"type": "boolean"},
 	},
-	"prefix": {"description": "only keys that begin with this text", "schema": object{"type": "string"}},
+	"prefix": {"description": "Select only keys that begin with this text", "schema": object{"type": "string"}},
 	"from": {
-		"description": "with `watch`: pass the field `position` of a list's first page, to get all changes since " +
-			"that list",
+		"description": "To `watch` all changes since you listed the entries, pass the field `position` of that " +
+			"list's first page",
 		"schema": object{"type": "string"},
 	},
 	"search": {
-		"description": "only messages with this text in their id, workflow, step or error, in upper or lower case",
+		"description": "Select only messages with this text in their id, workflow, step or error. Case is ignored",
 		"schema":      object{"type": "string"},
 	},
 	"deep": {
-		"description": "`search` also matches a whole idempotency key, and the errors of effects and steps",
+		"description": "Make `search` also match a whole idempotency key, and the errors of effects and steps",
 		"schema":      object{"type": "boolean"},
 	},
 	"inLabels": {
-		"description": "`search` also matches a whole label, as NAME=VALUE or as VALUE",
+		"description": "Make `search` also match a whole label, as NAME=VALUE or as VALUE",
 		"schema":      object{"type": "boolean"},
 	},
 	"exactFirst": {
-		"description": "the messages whose whole id is `search` come first, and then those that match by a label",
-		"schema":      object{"type": "boolean"},
+		"description": "List first the messages whose id equals the `search` text, and then those with a matching " +
+			"label",
+		"schema": object{"type": "boolean"},
 	},
 	"messageAfter": {
-		"name": "after", "description": "the field `next` of the previous page",
+		"name": "after", "description": "To get the next page, pass the field `next` of the previous page",
 		"schema": object{"type": "string"},
 	},
 	"orderKey": {
-		"description": "only runs with exactly this order key",
+		"description": "Select only runs with exactly this order key",
 		"schema":      object{"type": "string"},
 	},
 	"label": {
-		"description": "only messages with exactly this label, which is written as NAME=VALUE",
+		"description": "Select only messages with exactly this label, written as NAME=VALUE",
 		"schema":      object{"type": "string"},
 	},
 	"since": {
-		"description": "a duration before now such as `3h`, or a time in RFC 3339; `24h` if left out",
-		"schema":      object{"type": "string"},
+		"description": "Set the start of the period, as a duration before now such as `3h`, or as an RFC 3339 time. " +
+			"The default is `24h`",
+		"schema": object{"type": "string"},
 	},
 	"newerMs": {
-		"description": "only messages that were changed at most this many milliseconds ago",
+		"description": "Select only messages that were changed at most this many milliseconds ago",
 		"schema":      object{"type": "integer", "minimum": 1},
 	},
 	"messageState": {
 		"name": "state",
-		"description": "only messages in this state. `in-flight` includes `running` and `given-up`. `repeated` " +
-			"selects messages in which a step may have had its effect twice. `unfinished` selects messages that have " +
-			"an unfinished undo, or that the status reports as stuck. `in-doubt` selects messages that have not " +
-			"succeeded although an effect may have happened",
+		"description": "Select only messages in this state. `in-flight` includes `running` and `given-up`. " +
+			"`repeated` selects messages in which a step may have had its effect twice. `unfinished` selects " +
+			"messages that have an unfinished undo (a compensating action), or that the status reports as stuck. " +
+			"`in-doubt` selects messages that have not succeeded although an effect may have happened",
 		"schema": object{"type": "string", "enum": listedStates()},
 	},
 	"phase": {
-		"description": "only runs that have the state `running` and this phase",
+		"description": "Select only `running` runs that are in this phase",
 		"schema":      object{"type": "string", "enum": flowapi.Phases()},
 	},
 	"reuse": {
-		"description": "allow cached counts, so that polling stays cheap. The answer's field `ageMs` says how old " +
-			"they are",
+		"description": "Allow cached counts, so that polling stays cheap. The answer's field `ageMs` has the age of " +
+			"the counts",
 		"schema": object{"type": "boolean"},
 	},
 	"newest": {
-		"description": "return only this many messages, the most recently changed first",
+		"description": "Return only this many messages, the most recently changed first",
 		"schema":      object{"type": "integer", "minimum": 1},
 	},
 	"messageLimit": {
-		"name": "limit", "description": "the greatest number of messages to return",
+		"name": "limit", "description": "Return at most this many messages",
 		"schema": object{"type": "integer", "minimum": 1, "maximum": admin.MaxMessages, "default": defaultPage},
 	},
 	"id": {
-		"description": "the id of a message, or the key of a run", "required": true,
+		"description": "Pass the id of a message, or the key of a run", "required": true,
 		"schema": object{"type": "string"},
 	},
 	"idEncoding": {
-		"description": "set this if the parameter `id` is encoded in base64",
+		"description": "Set this if the parameter `id` is encoded in base64",
 		"schema":      object{"type": "string", "enum": []string{"base64"}},
 	},
 	"brief": {
-		"description": "shorten long values, and leave out the middle of a long timeline",
+		"description": "Shorten long values, and leave out the middle of a long timeline",
 		"schema":      object{"type": "boolean"},
 	},
 	"terms": {
-		"description": "also list the terms (periods under one master) that the replication log covers",
+		"description": "Also list the terms (periods under one master) that the replication log covers",
 		"schema":      object{"type": "boolean"},
 	},
 	"lastMs": {
-		"description": "only the messages that were worked on last, within this many milliseconds. If instance `a` " +
-			"made the newest change to any message, `lastMs=1000` selects the messages that `a` changed in the " +
-			"second up to that change",
+		"description": "Select only the most recently changed messages. If instance `a` made the newest change to " +
+			"any message, `lastMs=1000` selects the messages that `a` changed in the second up to that change",
 		"schema": object{"type": "integer", "minimum": 1},
 	},
 }
@@ -228,11 +233,12 @@ var otherOperations = []operation{
 			"`Accept: text/event-stream`. The answer is 503 if too many streams are open",
 		answers: map[int]any{200: admin.Event{}}, kind: ndjson, tries: []try{{"/v1/events", "", 200}}},
 	{path: "/v1/history", methods: reads,
-		summary: "List who was master when, oldest first, from the records of all reachable instances",
+		summary: "List which instance was master at which time, oldest first. The list combines the records of all " +
+			"reachable instances",
 		answers: map[int]any{200: admin.History{}}, tries: []try{{"/v1/history", "", 200}}},
 	{path: "/v1/profile", methods: reads,
-		summary: "Return how often and for how long each workflow and step has run on all masters, in total and for " +
-			"each minute or hour",
+		summary: "Return how often and for how long each workflow and step has run. The figures cover all masters, " +
+			"and are given in total and for each minute or hour",
 		params:  []string{"since"},
 		answers: map[int]any{200: admin.Profile{}},
 		tries: []try{
@@ -240,7 +246,7 @@ var otherOperations = []operation{
 			{"/v1/profile?since=2026-12-24T22:00:00Z", "", 200},
 		}},
 	{path: "/v1/cache", methods: reads,
-		summary: "List the caches, and how complete this instance's copies are",
+		summary: "List the caches, and show how complete this instance's copy of each is",
 		answers: map[int]any{200: admin.CacheStats{}},
 		params:  []string{"terms"},
 		tries:   []try{{"/v1/cache", "", 200}, {"/v1/cache?terms=1", "", 200}, {"/v1/cache?x=1", "", 400}}},
@@ -264,8 +270,8 @@ var otherOperations = []operation{
 			{"/v1/cache/FAILOVER_CACHE?order=x", "", 400}, {"/v1/cache/FAILOVER_CACHE?limit=0", "", 400},
 			{"/v1/cache/none", "", 404}}},
 	{path: digestPath, methods: reads,
-		summary: "Compare all instances' copies of the cache. Pass `copies=1`, because otherwise this path returns " +
-			"the entry with the key `digest` if there is one",
+		summary: "Compare all instances' copies of the cache. Pass `copies=1`. Otherwise, if a cache entry has the " +
+			"key `digest`, this path returns that entry instead",
 		params:  []string{"copies"},
 		answers: map[int]any{200: cachetypes.Comparison{}}, tries: []try{
 			{"/v1/cache/FAILOVER_CACHE/digest", "", 200}, {"/v1/cache/FAILOVER_CACHE/digest?copies=1", "", 200},
@@ -283,28 +289,30 @@ var otherOperations = []operation{
 			{"/v1/cache/FAILOVER_CACHE/new?inFlight=true&timeoutMs=100", "value", 200},
 			{"/v1/cache/FAILOVER_CACHE/new?timeoutMs=0", "value", 400},
 		}},
-	{path: "/v1/cache/{cache}/{key}", methods: "DELETE", summary: "Remove an entry, or the orphans of a key",
+	{path: "/v1/cache/{cache}/{key}", methods: "DELETE", summary: "Remove a cache entry",
 		params:  []string{"orphan", "timeoutMs"},
 		answers: map[int]any{200: admin.Written{}}, tries: []try{
 			{"/v1/cache/FAILOVER_CACHE/KEY", "", 200}, {"/v1/cache/FAILOVER_CACHE/nobody", "", 404},
 		}},
 	{path: "/v1/in-flight", methods: reads,
-		summary: "List the messages in flight, with their open steps and what they may have published",
+		summary: "List the messages that were begun and are not finished. Each comes with its unfinished steps, and " +
+			"with what it may have published",
 		params: []string{"cache", "after", "afterEncoding", "order", "limit", "workflow", "olderMs", "lastMs",
 			"prefix"},
 		answers: map[int]any{200: admin.CachePage{}}, tries: []try{
 			{"/v1/in-flight", "", 200}, {"/v1/in-flight?state=done", "", 400},
 		}},
 	{path: "/v1/steps", methods: "POST",
-		summary: "Report one step of a message, or an array of steps. After a 429, wait as long as Retry-After " +
-			"says",
+		summary: "Report that a processing step of a message has started or ended. An array reports several steps. " +
+			"After a 429, wait as long as Retry-After says",
 		params: []string{"timeoutMs"}, body: []admin.Step{},
 		answers: map[int]any{200: admin.StepsAnswer{}}, tries: []try{
 			{"/v1/steps", oneStep, 200}, {"/v1/steps", "[" + oneStep + "]", 200}, {"/v1/steps", "{}", 400},
 		}},
 	{
-		path: admin.FlowStart, methods: "POST", summary: "Start a run unless it exists, and wait for the commit",
-		params: []string{"timeoutMs"}, body: flowapi.Run{}, answers: map[int]any{200: flowapi.Run{}},
+		path: admin.FlowStart, methods: "POST",
+		summary: "Start a run of a durable workflow, unless the run exists, and wait for the commit",
+		params:  []string{"timeoutMs"}, body: flowapi.Run{}, answers: map[int]any{200: flowapi.Run{}},
 		tries: []try{
 			{admin.FlowStart, `{"workflow":"w","id":"1","input":[1]}`, 200},
 			{admin.FlowStart, `{"workflow":"w","id":"1","orderKey":"k"}`, 200},
@@ -344,7 +352,7 @@ var otherOperations = []operation{
 	},
 	{
 		path: admin.MessagesWorkflows, methods: reads,
-		summary: "List the workflows, each with its numbers of runs and its next scheduled time",
+		summary: "List the workflows, each with its counts of runs and its next scheduled start",
 		params:  []string{"reuse"}, answers: map[int]any{200: admin.WorkflowList{}},
 		tries: []try{{admin.MessagesWorkflows + "?reuse=1", "", 200}},
 	},
@@ -357,7 +365,7 @@ var otherOperations = []operation{
 	},
 	{
 		path: admin.FlowReport, methods: "POST",
-		summary: "Record a program's progress in a run, and wait for the commit",
+		summary: "Record the progress of a workflow's run, and wait for the commit",
 		body:    flowapi.Report{}, answers: map[int]any{200: flowapi.Answer{}},
 		tries: []try{{admin.FlowReport, `{"attempt":"a","op":"begin","step":"s#1"}`, 200}},
 	},
@@ -392,8 +400,8 @@ var otherOperations = []operation{
 	},
 	{
 		path: admin.MessagesRetry, methods: "POST",
-		summary: "Resume a run that has failed, was given up or was cancelled. With `now`, a run that is " +
-			"waiting to try a failed step again tries it at once",
+		summary: "Resume a run that has failed, was given up or was cancelled. If the run is waiting to retry a " +
+			"failed step, set the field `now` to retry the step at once",
 		body: admin.MessageBody{}, answers: map[int]any{200: admin.Message{}},
 		tries: []try{{admin.MessagesRetry, `{"id":"1"}`, 200}, {admin.MessagesRetry, "", 400}},
 	},
@@ -405,7 +413,8 @@ var otherOperations = []operation{
 			{admin.MessagesCancel, `{"id":"1"}`, 200}, {admin.MessagesCancel, `{"id":"1","timeoutMs":-1}`, 400},
 		},
 	},
-	{path: "/v1/switchover", methods: "POST", summary: "Hand mastership over, and wait until the service works",
+	{path: "/v1/switchover", methods: "POST",
+		summary: "Make another instance master, and wait until the service works there",
 		params:  []string{"serviceWaitMs"},
 		body:    admin.SwitchoverBody{},
 		answers: map[int]any{200: admin.SwitchoverAnswer{}}, tries: []try{
@@ -413,7 +422,8 @@ var otherOperations = []operation{
 			{"/v1/switchover", "[]", 400}, {"/v1/switchover?serviceWaitMs=0", "", 200},
 			{"/v1/switchover?serviceWaitMs=soon", "", 400},
 		}},
-	{path: admin.CancelHandoverPath, methods: "POST", summary: "Call off a handover that still waits",
+	{path: admin.CancelHandoverPath, methods: "POST",
+		summary: "Cancel a handover that is still waiting for its successor or for a running job",
 		answers: map[int]any{200: admin.Status{}}, tries: []try{{admin.CancelHandoverPath, "", 200}}},
 	{path: "/v1/drain", methods: "POST", summary: "Take this instance out of service until it is resumed",
 		params: []string{"serviceWaitMs"}, body: admin.ForceBody{}, answers: map[int]any{200: admin.Status{}},
@@ -428,8 +438,8 @@ var otherOperations = []operation{
 		body: admin.PromoteBody{}, answers: map[int]any{200: admin.Status{}},
 		tries: []try{{"/v1/promote", `{"force":true,"yes":true}`, 200}}},
 	{path: "/v1/maintenance", methods: "POST",
-		summary: "Begin or end maintenance, which suspends takeovers in the whole cluster. The field `for` " +
-			"sets its duration, by default " + admin.DefaultMaintenance,
+		summary: "Begin or end maintenance, which suspends takeovers in the whole cluster. The field `for` sets the " +
+			"duration of maintenance, by default " + admin.DefaultMaintenance,
 		body:    admin.MaintenanceBody{},
 		answers: map[int]any{200: admin.Status{}}, tries: []try{
 			{"/v1/maintenance", `{"on":true,"for":"30m"}`, 200}, {"/v1/maintenance", `{"on":true}`, 200},
@@ -446,7 +456,8 @@ var otherOperations = []operation{
 			{admin.AcknowledgeMessagesPath, `{"ids":[""]}`, 400},
 			{admin.AcknowledgeMessagesPath, "", 400}}},
 	{path: "/v1/forget", methods: "POST",
-		summary: "Stop waiting for the votes and the cache of an instance that will not return",
+		summary: "Declare that an instance will not return. The cluster then stops waiting for that instance's vote " +
+			"and its copy of the cache",
 		body:    admin.ForgetBody{},
 		answers: map[int]any{200: admin.Status{}}, tries: []try{
 			{"/v1/forget", `{"name":"c"}`, 200}, {"/v1/forget", "", 400},
@@ -495,10 +506,10 @@ var otherOperations = []operation{
 		summary: "Answer 200 if this instance is master and its service is ready, and otherwise 503",
 		answers: map[int]any{200: probeAnswer{}, 503: probeAnswer{}}, tries: []try{{"/master", "", 200}}},
 	{path: "/primary", methods: probes,
-		summary: "Answer as /master does",
+		summary: "This route is an alias of `/master`",
 		answers: map[int]any{200: probeAnswer{}, 503: probeAnswer{}}, tries: []try{{"/primary", "", 200}}},
 	{path: "/leader", methods: probes,
-		summary: "Answer as /master does",
+		summary: "This route is an alias of `/master`",
 		answers: map[int]any{200: probeAnswer{}, 503: probeAnswer{}}, tries: []try{{"/leader", "", 200}}},
 	{path: "/slave", methods: probes,
 		summary: "Answer 200 if this instance is a slave, and otherwise 503",
@@ -516,7 +527,7 @@ var otherOperations = []operation{
 	asset("/trace.js", "The dashboard's chart of one message"),
 	asset("/profile.js", "The dashboard's view of the profile"),
 	{path: "/replica", methods: probes,
-		summary: "Answer as /slave does",
+		summary: "This route is an alias of `/slave`",
 		answers: map[int]any{200: probeAnswer{}, 503: probeAnswer{}}, tries: []try{{"/replica", "", 503}}},
 }
 
