@@ -38,7 +38,7 @@ func (r backupResult) String() string {
 func (a *app) backupCmd() *cobra.Command {
 	return a.instanceCommand(&cobra.Command{
 		Use:   "backup FILE",
-		Short: "Save all caches and runs to a file",
+		Short: "Save all caches and workflow runs to a file",
 		Long: `Save all caches, with the runs of workflows, as they are at one committed
 position. Run it on the master or on a slave that is in sync; the service goes on
 meanwhile. FILE is replaced only when the new backup is complete and verified.

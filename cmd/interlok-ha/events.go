@@ -39,7 +39,7 @@ func (a *app) historyCmd() *cobra.Command {
 	var since string
 	cmd := a.instanceCommand(&cobra.Command{
 		Use:   "history [--since TIME]",
-		Short: "Show who was master when, and why each term ended",
+		Short: "Show when each instance was master, and why that ended",
 		Long: `List the terms of all masters, the newest last, and why each ended. IDLE is the
 time in the term in which the service did not work, and NOBODY the time without
 a master after the term. A time that no answering instance has seen does not

@@ -16,7 +16,7 @@ func (a *app) keygenCmd() *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
 		Use:   "keygen [--out FILE]",
-		Short: "Generate a key for failover.key.file",
+		Short: "Generate a cluster key for failover.key.file",
 		Long: `Generate a random key and print it. All instances of a cluster need the same
 one: write it to a file that only their user can read, and name that file in
 failover.key.file. With --out the key goes to such a file, which must not exist

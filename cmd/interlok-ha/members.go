@@ -15,7 +15,7 @@ import (
 func (a *app) membersCmd() *cobra.Command {
 	ls := a.instanceCommand(&cobra.Command{
 		Use:   "ls",
-		Short: "List the members, the silent ones too",
+		Short: "List all members, including unreachable ones",
 	}, func(cmd *cobra.Command, c *adminclient.Client) error {
 		list, err := c.Members(cmd.Context())
 		if err != nil {

@@ -20,7 +20,7 @@ func (a *app) profileCmd() *cobra.Command {
 	var since string
 	cmd := a.instanceCommand(&cobra.Command{
 		Use:   "profile [--since TIME]",
-		Short: "Show which step is slow",
+		Short: "Show which steps of a workflow are slow",
 		Long: `Show how often each workflow and each of its steps has run in the last day, and
 how long it took, sorted by total time. The figures cover all masters, and are
 kept for a week. Within the last three hours, --since is rounded to a minute,

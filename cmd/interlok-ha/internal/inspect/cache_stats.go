@@ -124,7 +124,7 @@ func limitText(c admin.NamedCache) string {
 func (in *Inspector) cacheVerifyCmd() *cobra.Command {
 	return in.cacheCommand(&cobra.Command{
 		Use:   "verify [--cache NAME]",
-		Short: "Compare the copies of all instances",
+		Short: "Compare all instances' copies of the cache",
 		Long: `Compare the copies of all instances after the same record of the log, and list
 the entries that differ. Each instance also reads its file, and writes a damaged
 one anew. The cache stays in use meanwhile. Exit code 0: all copies are equal;
