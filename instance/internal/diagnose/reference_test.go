@@ -16,8 +16,8 @@ var adviceSection string
 
 func TestReference(t *testing.T) {
 	page := "# Problems\n\n" +
-		"`status` shows problems as [alarms](../monitor.md#read-an-alarm), on a terminal with their codes in " +
-		"brackets. `status -o json` has the codes in `problems`. Each code is also a " +
+		"`interlok-ha status` shows each problem as an [alarm](../monitor.md#read-an-alarm). A terminal shows the " +
+		"problem's code in brackets, and `status -o json` lists the codes under `problems`. Each code is also a " +
 		"series of the metric `interlok_ha_problem`. The [glossary](../concepts.md#glossary) explains terms such as " +
 		"lease, candidate and protocol 3.3. If you have a symptom and no code, begin with " +
 		"[troubleshooting](../recover.md#other-symptoms).\n" +
@@ -32,8 +32,8 @@ func TestReference(t *testing.T) {
 	page += "\n" + adviceSection
 	page += "\n## Why an instance is not ready\n\n" +
 		"An instance that is not ready to run the service sends the reason with its heartbeats. `status` therefore " +
-		"shows the reasons of all instances (`unready` in JSON), or in protocol 3.3 only those of the local " +
-		"instance. A slave answers `/readyz` with 503 for every reason in this table.\n" +
+		"shows the reasons of all instances (`unready` in JSON). In protocol 3.3, it shows only the local instance's " +
+		"reasons. A slave answers `/readyz` with 503 for every reason in this table.\n" +
 		manual.Header("reason", "meaning", "such a slave takes over", "a switchover to it", "such a master")
 	for i, r := range reasons {
 		why := announce.Reasons(1) << i
@@ -43,20 +43,22 @@ func TestReference(t *testing.T) {
 		}
 		page += manual.Row(manual.Code(r.code), r.text, effectOnSlave(why), switchover, effectOnMaster(why))
 	}
-	page += "\nWhere the table says that a switchover waits, the target has `failover.workload.stop.timeout` to " +
-		"become ready. A target that is `late` or does not answer gets only a moment. If the time " +
-		"runs out, the master keeps working, and `switchover` exits with 1.\n\n" +
+	page += "\nWhere the table says that a switchover waits, the chosen slave must become ready within " +
+		"`failover.workload.stop.timeout`. If that slave does not answer, or has the reason `late`, the switchover " +
+		"waits only a moment. If the time runs out, the master keeps working, and `switchover` exits with 1.\n\n" +
 		"Some reasons need more explanation:\n\n" +
-		"- `late` means that the instance's process was paused briefly. The reason lasts for one `failover.delay`.\n" +
-		"- `disk` is tested with a write every 10 s, and a write that takes over 7 s counts as failed. A master " +
-		"with that reason hands over only if the others have enough votes without it.\n" +
+		"- `late` means that the instance's process was paused briefly. The reason clears after one heartbeat " +
+		"interval (`failover.delay`).\n" +
+		"- `disk` means that a test write has failed or taken over 7 s. The instance tests its disk every 10 s. A " +
+		"master with this reason hands over only if the other instances have a quorum without its vote.\n" +
 		"- `memory` means that less than 2 % of memory and swap is left.\n\n" +
 		"You may also see these reasons:\n\n" +
 		"- `joining` means that the instance's vote does not count yet. The vote counts once the instance has run " +
-		"for one lease, and the master has admitted it. Only the instance itself shows this reason.\n" +
+		"for the length of a lease, and the master has recorded it as a voter. Only the instance itself shows this " +
+		"reason.\n" +
 		"- `lacking` is shown instead of `command` if a candidate lacks a command, unit or floating address that " +
-		"[the others have](cluster.md#the-same-service-everywhere). It is the only reason for which `/readyz` still " +
-		"answers 200, so that you can change the service on one machine at a time.\n"
+		"[the others have](cluster.md#the-same-service-everywhere). `lacking` is the only reason for which `/readyz` " +
+		"still answers 200, so that you can change the service on one machine at a time.\n"
 	manual.Generated(t, "docs/reference/problems.md", page)
 }
 
