@@ -51,11 +51,12 @@ func TestReference(t *testing.T) {
 		text = scrape(t, addr)
 	}
 
-	page := "# Metrics\n\n`/metrics` serves these metrics in Prometheus's text format, and " +
-		"[monitor.md](../monitor.md) says how to use them. Each name begins with `interlok_ha_`. " +
-		"To get `step_…` and `steps_total`, enable the [`metrics` plugin](hooks.md#plugins-and-payloads). " +
-		"`interlok-ha run` also has the counter `log_dropped_total`, " +
-		"for log lines that could not be written.\n" + manual.Header("name", "type", "labels", "meaning")
+	page := "# Metrics\n\n" +
+		"The route `/metrics` serves these metrics in Prometheus's text format, and [monitor.md](../monitor.md) says " +
+		"how to use them. Each name begins with `interlok_ha_`. To get the metrics `step_…` and `steps_total`, " +
+		"enable the [`metrics` plugin](hooks.md#plugins-and-payloads). `interlok-ha run` also exports " +
+		"`log_dropped_total`, which counts log lines that could not be written.\n" +
+		manual.Header("name", "type", "labels", "meaning")
 	family := regexp.MustCompile(`^interlok_ha_(\w+) (.*)\n# TYPE \w+ (\w+)\n(.*)`)
 	label := regexp.MustCompile(`[{,](\w+)="`)
 	rows := map[string]string{}
