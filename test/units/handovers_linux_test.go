@@ -312,24 +312,23 @@ func TestHandovers(t *testing.T) {
 }
 
 const handoversIntroduction = "# Handovers compared\n\n" +
-	"The table shows what each kind of handover does in a cluster of a master, one slave and a witness. " +
-	"A [test](../../test/units/handovers_linux_test.go) runs each cell.\n"
+	"The table shows what each kind of handover does in a cluster of a master, one slave and a witness. A " +
+	"[test](../../test/units/handovers_linux_test.go) checks each cell.\n"
 
-const handoversLegend = "\nIf the master's machine dies, the service pauses for about one lease. " +
-	"In the bold cells, the pause can be longer than that.\n\n" +
-	"- In the table, \"stays\" means that the service is never stopped. \"Returns\" means that it is stopped, " +
-	"and then starts again on the former master. " +
-	"In both cases the commands `switchover` and `drain` fail, and the instance does not stay drained.\n" +
-	"- Both commands succeed when the service has worked on the successor for five seconds. If the service fails " +
-	"later, it cannot move back to a drained machine until you run `resume`.\n" +
-	"- \"Down\" means that the service runs nowhere until the successor is able to run it. " +
-	"To avoid that, run `drain` before you stop an instance. " +
-	"If the service is down because the successor's copy of the cache is minutes behind, you need not wait for " +
-	"that copy. Start the former master again, and it soon takes the service back.\n" +
+const handoversLegend = "\nIf the master's machine dies, the service pauses for about the length of a " +
+	"[lease](../setup.md#the-lease). A bold cell marks a handover that can pause the service for longer.\n\n" +
+	"- In the table, \"stays\" means that the service is never stopped. \"Returns\" means that it is stopped, and " +
+	"then starts again on the former master. In both cases the commands `switchover` and `drain` fail, and the " +
+	"instance does not stay drained.\n" +
+	"- `switchover` and `drain` succeed once the service has worked on the successor (the next master) for five " +
+	"seconds. If the service fails later, it cannot move back to a drained machine until you run `resume`.\n" +
+	"- \"Down\" means that the service runs nowhere until the successor is able to run it. To avoid that outage, run " +
+	"`drain` before you stop an instance. If the service is down because the successor's cache is minutes behind, " +
+	"start the former master again, which soon runs the service.\n" +
 	"- A *silent* successor sends heartbeats, but cannot reach the master's cache.\n" +
 	"- In the last column, the master is [not ready](problems.md#why-an-instance-is-not-ready) because it has lost " +
-	"its floating address. Such a master moves the service without waiting for running jobs that systemd timers " +
-	"have started.\n"
+	"its floating address. Such a master moves the service without waiting for running jobs that systemd timers have " +
+	"started.\n"
 
 func TestReferenceOfHandovers(t *testing.T) {
 	headings := []string{"the successor is"}
