@@ -13,15 +13,16 @@ import (
 
 const situationsIntroduction = `# The six sources compared
 
-A [test](../../test/adapters/situations_linux_test.go) runs each cell of this table. Its handler charges and ships in
-two effects. It answers an ordinary error with 502 or ''Internal'', and a permanent one with 404 or
-''NotFound''.
+A [test](../../test/adapters/situations_linux_test.go) checks each cell of this table. The test's handler charges an
+order in one effect, and ships it in another. The handler answers an ordinary error with HTTP 502 or gRPC
+''Internal'', and a permanent error with 404 or ''NotFound''.
 
 The column "outcome" shows how often the order is charged and shipped, and the [stage](deliver.md#stages) in which the
-message ends. A cell lists the answers that the source gets, or the folders to which the file moves. ''poison'' is a
-copy in Watermill's ''PoisonTopic''. The log names each message of a broker or folder that has failed.
+message ends. The other columns list the answers that the caller or broker receives, or the folders to which the file
+moves. ''poison'' means that the message is copied to Watermill's ''PoisonTopic''. Each failed message from a broker or
+folder is logged.
 
-With Kafka and Watermill, the status warns if a new message reuses the id of a done message, and the two differ in
+With Kafka and Watermill, ''status'' warns if a message has the id of a completed message, but different
 content. Only the process that has handled the first message can compare the two, so there is no warning after a
 switchover or a restart.`
 
