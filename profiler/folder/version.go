@@ -1,9 +1,16 @@
 package folder
 
 import (
+	"bufio"
 	"cmp"
 	"io/fs"
 	"time"
+)
+
+// The buffer for hashing has the size of its file, within these limits.
+const (
+	minHashBuffer = 4 << 10
+	maxHashBuffer = 256 << 10
 )
 
 // version is the content that a file has had at some time. The time of modification only shows when to read a file
@@ -27,8 +34,11 @@ func (t *tree) nextVersion(p place, earlier version) (version, error) {
 		return earlier, nil
 	}
 
+	bufferSize := min(max(info.Size(), minHashBuffer), maxHashBuffer)
+	content := bufio.NewReaderSize(watchedFile{f, t.health}, int(bufferSize))
+
 	firstModified := cmp.Or(earlier.firstModified, info.ModTime())
-	hash, err := hashOf(info.Name(), firstModified, watchedFile{f, t.health})
+	hash, err := hashOf(info.Name(), firstModified, content)
 	if err != nil {
 		return earlier, err
 	}
