@@ -16,7 +16,7 @@ import (
 
 // stepsOfADraft are the writes and the commits of one call of Produce.
 var stepsOfADraft = []string{
-	"commit", "commit",
+	"commit",
 	"mkdir out/.KEY", "sync out", "sync out/.KEY", "commit",
 	"sync out/.KEY", "rename out/a", "sync out", "sync out/.KEY", "commit",
 }
@@ -47,6 +47,9 @@ func (r *rig) aroundStepsOfProduce(hook func(number int, step string, do func() 
 func TestEachStepOfProduceIsDurableBeforeTheNext(t *testing.T) {
 	withProducer(t, func(r *rig) {
 		r.aroundStepsOfProduce(func(_ int, step string, do func() error) error {
+			if strings.HasPrefix(step, "sync") {
+				time.Sleep(time.Millisecond) // A step that does not wait for this sync overtakes it.
+			}
 			r.post(step)
 			return do()
 		})

@@ -90,6 +90,8 @@ type Effect struct {
 	Name, ID string
 	// Nested says that the effect runs inside another one.
 	Nested bool
+	// Encloses says that the effect acts only through nested effects, so the first of those commits its start.
+	Encloses bool
 	// Digest identifies the item of a part.
 	Digest uint64
 }

@@ -66,6 +66,7 @@ func (l *line) walk(c Call) {
 		l.required("name", &c.Name, maxName)
 		l.text("id", &c.ID, maxName)
 		l.flag("nested", &c.Nested)
+		l.flag("encloses", &c.Encloses)
 		number(l, "itemDigest", &c.Digest)
 	case *EffectEnd:
 		l.operation("effect-end")

@@ -26,8 +26,8 @@ var examples = map[string]Call{
 		Unread: "a", Owed: "b", Incomplete: true, Exhausted: true, Counts: true, Retained: true,
 	},
 	`end|outcome="completed"`: &End{Outcome: Completed},
-	`effect|delivery=7|name="ship"|id="1"|nested=true|itemDigest=18446744073709551615`: &Effect{
-		Delivery: 7, Name: "ship", ID: "1", Nested: true, Digest: 1<<64 - 1,
+	`effect|delivery=7|name="ship"|id="1"|nested=true|encloses=true|itemDigest=18446744073709551615`: &Effect{
+		Delivery: 7, Name: "ship", ID: "1", Nested: true, Encloses: true, Digest: 1<<64 - 1,
 	},
 	`effect-end|delivery=7|name="ship"|id="1"|outcome="completed"|result={"a":"="}|error="e"|tookNs=6|` +
 		`incomplete=true|notCalled=true`: &EffectEnd{

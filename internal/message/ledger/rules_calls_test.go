@@ -33,8 +33,11 @@ func (s *scene) callOf(c command) call.Call {
 			begin.Interrupt = s.interrupt
 		}
 		return begin
-	case "effect": // effect NAME[/ID] [nested]
-		return &call.Effect{Delivery: d, Name: name, ID: id, Nested: c.word(1) == "nested", Digest: c.number("digest")}
+	case "effect": // effect NAME[/ID] [nested | encloses]
+		return &call.Effect{
+			Delivery: d, Name: name, ID: id, Digest: c.number("digest"),
+			Nested: c.word(1) == "nested", Encloses: c.word(1) == "encloses",
+		}
 	case "effect-end": // effect-end NAME[/ID] OUTCOME [not-called | incomplete]
 		return &call.EffectEnd{
 			Delivery: d, Name: name, ID: id, Outcome: outcome, Error: o["error"], Result: []byte(o["result"]),

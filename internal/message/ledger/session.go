@@ -305,8 +305,9 @@ func (s *Session) renew(r *reservation) (Answer, error) {
 // permitEffect records the start of an effect, unless that must not run.
 func (s *Session) permitEffect(r *reservation, c *call.Effect) (Answer, error) {
 	l := s.ledger
-	if a, err := s.renew(r); err != nil || a.State != "" {
-		return a, err
+	renewed, err := s.renew(r)
+	if err != nil || renewed.State != "" {
+		return renewed, err
 	}
 
 	// A planned stop still permits an inner effect, without which the outer one would fail and be repeated. The grace
@@ -324,6 +325,11 @@ func (s *Session) permitEffect(r *reservation, c *call.Effect) (Answer, error) {
 	}
 	timed := stepKey{effect: effectName{c.Name, c.ID}}
 	r.beginTiming(timed, c.Name, record.Producer)
+
+	if c.Encloses {
+		l.saveSoon(r)
+		return renewed, nil
+	}
 
 	// Each write contains the whole record, so parallel effects share one write just before their commit.
 	if len(r.running) > 1 {
