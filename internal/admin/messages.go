@@ -229,6 +229,8 @@ type MessageDetail struct {
 	// Findings says what is wrong with the message, and what an operator can do. One that the status does not report
 	// has no code.
 	Findings []Finding `json:"findings,omitempty"`
+	// Situation repeats Now if there are Findings. It is kept for the scripts that read it.
+	Situation string `json:"situation,omitempty"`
 }
 
 // MessageEffect is a call of profiler.Effect or profiler.Undo. Its result is not shown.
