@@ -771,10 +771,7 @@ func TestOpenAPIGolden(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(have, b) {
-		t.Error(
-			"openapi.json is not what the types say: run UPDATE_GOLDEN=1 go test ./internal/admin -run OpenAPI, " +
-				"and read the difference",
-		)
+		t.Error("openapi.json is not what the types say: run make reference, and read the difference")
 	}
 }
 
