@@ -12,7 +12,7 @@ import (
 
 const (
 	// quickSync is the limit for a quick disk. The receiver saves only if the last sync has taken at most this long.
-	quickSync = time.Millisecond
+	quickSync = 3 * time.Millisecond
 	// reliefDelay is how long the receiver's save may take before another goroutine takes over the stream.
 	reliefDelay = 10 * time.Millisecond
 )

@@ -36,3 +36,50 @@ func TestFrozenSlaveDelaysOnlyPuts(t *testing.T) {
 		callers.Wait()
 	})
 }
+
+// The slave with the slower disk acknowledges after the commit, so the master sends it records only now and then.
+func TestSlaveThatNoCommitNeedsGetsRecordsAfterAPause(t *testing.T) {
+	const (
+		put, held = 0, 1 // the ways of timeCommit
+		quickSync = 100 * time.Microsecond
+		slowSync  = 200 * time.Microsecond
+		pause     = 10 * time.Millisecond
+	)
+
+	withQuietCluster(t, Link{}, quickSync, func(t *testing.T, m *commitModel) {
+		quick, slow := m.members[1], m.members[2]
+		slow.volume.set(slowSync, false)
+
+		// beginPause returns how many records the slow slave lacks after a few commits.
+		beginPause := func() uint64 {
+			time.Sleep(2 * pause)
+			for range 10 {
+				m.timeCommit(held, 10)
+			}
+			return m.master.cache.Pos().N - slow.cache.Pos().N
+		}
+
+		if lag := beginPause(); lag < 5 {
+			t.Errorf("the slow slave lacks %d of 10 records, want at least 5", lag)
+		}
+		if took := m.timeCommit(put, 10); took > 2*slowSync {
+			t.Errorf("a put takes %v during a pause, want at most %v", took, 2*slowSync)
+		}
+
+		beginPause()
+		began := time.Now()
+		if err := m.master.cache.Flush(t.Context()); err != nil || time.Since(began) > 2*slowSync {
+			t.Errorf("Flush takes %v during a pause, with the error %v", time.Since(began), err)
+		}
+
+		beginPause()
+		m.fabric.Stall(quick.name)
+		defer m.fabric.Wake(quick.name)
+		if took := m.timeCommit(held, 10); took > pause+slowSync {
+			t.Errorf("the first commit without the quick slave takes %v, want at most %v", took, pause+slowSync)
+		}
+		if took := m.timeCommit(held, 10); took > slowSync {
+			t.Errorf("the second commit without the quick slave takes %v, want %v", took, slowSync)
+		}
+	})
+}
