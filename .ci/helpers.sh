@@ -4,6 +4,7 @@ KUBERNETES=1.31
 JDK=25
 MAVEN=3.10.3
 NODE=26
+LINTER=github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0
 
 night() { [ -n "${NIGHT:-}" ]; }
 
@@ -144,7 +145,8 @@ lint() {
 	local -x GOLANGCI_LINT_CACHE
 	GOLANGCI_LINT_CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/interlok-ha/lint-$(cksum <<<"$ROOT" | cut -d' ' -f1)
 	# The linter refuses source for a later Go than the one that has built it, so it is compiled here.
-	go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0 \
+	# Most of it is linters from GitHub that we never run, and they compile faster without inlining.
+	go run '-gcflags=github.com/...=-dwarf=false -c=1 -l' "$LINTER" \
 		run --allow-parallel-runners --config="$ROOT/.golangci.yml" "${@:2}"
 }
 

@@ -3,6 +3,27 @@
 # The steps that follow run side by side, and would each compile the same packages.
 step_build() { go build ./...; }
 
+# step_compile fills Go's cache with what later steps would compile, in the order in which they need it. It checks
+# nothing that they do not check, and they compile whatever it has left out.
+step_compile() {
+	local module compile=(list -export -f '{{/* print nothing */}}')
+	go "${compile[@]}" -test ./...
+	go_in test/porcupine "${compile[@]}" -test ./...
+
+	git archive --prefix=release/ "$(<test/compat/testdata/latest)" | tar -x -C "$tmp"
+	go -C "$tmp/release" "${compile[@]}" ./cmd/interlok-ha
+	GOWORK=$(brokers_workspace) go -C test/adapters "${compile[@]}" -test .
+
+	need_gcc
+	CGO_ENABLED=1 go "${compile[@]}" -race -test $(raced_packages)
+	for module in profiler/*/go.mod examples/{kafka,cloudevents,gocron} test/{frameworks,readers}; do
+		go_in "${module%/go.mod}" "${compile[@]}" -test ./...
+	done
+	go -C examples/woven "${compile[@]}" -test ./...
+	go -C packaging "${compile[@]}" ./pack
+	go -C "$tmp/release" "${compile[@]}" -test ./test/life
+}
+
 modules() { git ls-files '*go.mod' | xargs -n 1 dirname; }
 
 step_format() {
