@@ -3,6 +3,7 @@
 #   run.sh            what the CI runs: the full rules and the witnesses
 #   run.sh full       adds the mutants and the big exhaustive searches
 #   run.sh trail NAME prints the shortest way into the mutant or witness NAME
+# MODELS="lease log" limits a run to the models with those names.
 # A full-rules run must find no error and must not be cut short; a mutant (one rule
 # taken away) and a witness (something good that must be reachable) must end in the
 # named assertion. Anything else makes this script fail.
@@ -66,6 +67,7 @@ check() {
 		spin -t $flags -DNOSYM "$model.pml" | sed -n '/^ *[0-9a-z].*/p' | sed '/^spin: text/,$d'
 		return 0
 	fi
+	[ -z "${MODELS:-}" ] || grep -qw "$model" <<<"$MODELS" || return 0
 	ran=1
 	while [ "$(jobs -rp | wc -l)" -ge "$lanes" ]; do
 		wait -n || true
