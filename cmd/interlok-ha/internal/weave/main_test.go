@@ -73,8 +73,10 @@ func tryWeave(t *testing.T, dir string, fence bool, args ...string) (*Result, er
 // root is the folder of this module.
 var root, _ = filepath.Abs("../../../..")
 
-// goMod is the beginning of an archive whose module m requires this one.
-var goMod = "-- go.mod --\nmodule m\n\ngo 1.27.0\n\nrequire " + modulePath + " v0.0.0\n\n" +
+// goMod is the beginning of an archive whose module m requires this one. It requires the same version as
+// examples/woven, because Go compiles the library again for each version.
+var goMod = "-- go.mod --\nmodule m\n\ngo 1.27.0\n\n" +
+	"require " + modulePath + " v0.0.0-00010101000000-000000000000\n\n" +
 	"replace " + modulePath + " => " + root + "\n"
 
 // shipping is a program whose workflow ships one parcel.
