@@ -51,14 +51,17 @@ func (c *core) wouldArchive(o *divergedEntry) (forLast, forEarlier bool) {
 // o for the workflow of o, or 0. An earlier item, or that of another workflow, says nothing about the work of o. isDone
 // says that such an item is a completion. Any other may also be the failure that o has retried.
 func (c *core) archivedSinceFork(o *divergedEntry) (last uint64, isDone bool) {
-	if c.summarize == nil || c.cfg.WorkflowOf == nil || c.local.archive == nil || o.table != DefaultName {
+	canReadMessages := c.summarize != nil && c.cfg.WorkflowOf != nil
+	if !canReadMessages || c.local.archive == nil || o.table != DefaultName {
 		return 0, false
 	}
 
 	// The key is nearly always the id. It is tried first, because a summarizer may take the value for an evicted one.
-	if last, isDone = c.archivedAs(archive.HashOf(o.key, ""), o); last > 0 {
+	last, isDone = c.archivedAs(archive.HashOf(o.key, ""), o)
+	if last > 0 {
 		return last, isDone
 	}
+
 	if item, ok := c.summarize(o.value); ok {
 		return c.archivedAs(item.Hash, o)
 	}

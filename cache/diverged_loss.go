@@ -92,7 +92,10 @@ func (c *Cache) judgeDiverged(snapshot *replica, missing []*divergedEntry, pause
 // cache is worth a report in any case.
 func (c *Cache) wasPromised(o *divergedEntry, fork uint64) bool {
 	promisesWrites := c.synchronous || c.reliedFile.isSet.Load()
-	return fork == 0 || (promisesWrites && o.originalRecord > fork && !c.isInternal(o.table))
+	if fork == 0 {
+		return true
+	}
+	return promisesWrites && o.originalRecord > fork && !c.isInternal(o.table)
 }
 
 // willOnlyBeListed reports whether a master with the table t, which it does not settle, will go on without the diverged

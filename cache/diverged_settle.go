@@ -70,7 +70,9 @@ func (c *divergedAdopter) settleInFlight(t *table, o *divergedEntry) {
 	// lose a signal, which nobody sends again. That signal may also be in one of its parts.
 	isRun := c.cfg.belongsToRun(o.key)
 	current := t.peek(t.keyOfDiverged(o))
-	if (isRun || !isMessage) && current != nil && current.inFlight && !bytes.Equal(current.value(), o.value) {
+	mayLoseData := isRun || !isMessage
+	isInFlightHere := current != nil && current.inFlight
+	if mayLoseData && isInFlightHere && !bytes.Equal(current.value(), o.value) {
 		o.isLost = !o.isUnacknowledged
 	}
 }
@@ -83,7 +85,8 @@ func (c *divergedAdopter) settleFinished(t *table, o *divergedEntry) (mustList b
 
 	// A part stays in flight for as long as its run needs it, and that run may be this master's version.
 	isNeededPart := isPart && current != nil && current.inFlight
-	if isNeededPart || (isMessage && current == nil && c.wouldBeForgotten(t, o)) {
+	isAbsentMessage := isMessage && current == nil
+	if isNeededPart || (isAbsentMessage && c.wouldBeForgotten(t, o)) {
 		return false
 	}
 

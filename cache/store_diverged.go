@@ -249,9 +249,11 @@ func (r *replica) findDiverged(newer *replica, forked uint64, pause func() bool)
 			}
 
 			e := t.slots.at(i).entry
-			if e == nil || e.recordNumber <= forked || (same != nil && same.hasValue(e.key(), e.value(), e.inFlight)) {
+			isAfterFork := e != nil && e.recordNumber > forked
+			if !isAfterFork || (same != nil && same.hasValue(e.key(), e.value(), e.inFlight)) {
 				continue
 			}
+
 			add(&divergedEntry{
 				divergedID:     divergedID{t.spec.Name, strings.Clone(e.key()), r.termAt(e.recordNumber)},
 				value:          bytes.Clone(e.value()),
@@ -301,7 +303,8 @@ func (r *replica) markCompletedDiverged(all []*divergedEntry, newer *replica, fo
 		inThisLog := r.diverged[o.divergedID] != o
 		isDeclared := other != nil && other.declaredInLog
 		replicated := isDeclared && !other.partlyReplicated && !own.partlyReplicated
-		isCandidate := o.inFlight && inThisLog && replicated && own.restartedAt[o.key] <= fork
+		isUnfinishedHere := o.inFlight && inThisLog
+		isCandidate := isUnfinishedHere && replicated && own.restartedAt[o.key] <= fork
 		if isCandidate && other.peek(other.keyOfDiverged(o)) == nil {
 			key := completionKey(own.cacheIndex, o.key)
 			lacking[key] = cmp.Or(lacking[key], new(work))

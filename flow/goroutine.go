@@ -33,7 +33,8 @@ func returnAddress(as func(func())) uintptr {
 // currentGoroutine returns ofWorkflow, ofStep, or else the number of the calling goroutine.
 func currentGoroutine() string {
 	var pcs [64]uintptr
-	for skip, n := 0, len(pcs); n == len(pcs); skip += n {
+	n := len(pcs)
+	for skip := 0; n == len(pcs); skip += n {
 		n = runtime.Callers(skip, pcs[:])
 		switch {
 		case slices.Contains(pcs[:n], workflowPC):

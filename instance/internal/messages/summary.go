@@ -107,17 +107,19 @@ type estimate struct {
 	count  int   // the greatest number of messages that can match
 	exact  bool  // whether exactly that many match
 	newest int64 // no matching message was changed later than this
-	// mayMatch is false for the keys of messages that need not be read. It is nil if there are none.
+	// mayMatch returns false for the key of a message that need not be read. It is nil if no key is ruled out.
 	mayMatch func(key string) bool
 }
 
 // estimate returns how many messages of the summarised block the filter may select, without reading them. The filter
 // must not be restricted to the messages in flight. now is in milliseconds since 1970.
 func (s *summary) estimate(f *filter, now int64) estimate {
-	needsContent := f.Search != "" || f.OrderKey != "" || f.Label != "" || f.selector != nil
+	hasTextFilter := f.Search != "" || f.OrderKey != "" || f.Label != ""
+	needsContent := hasTextFilter || f.selector != nil
 	e := estimate{exact: !needsContent, newest: math.MinInt64}
 	if f.Label != "" {
-		if e.mayMatch = s.labels.find(f.label); e.mayMatch == nil {
+		e.mayMatch = s.labels.find(f.label)
+		if e.mayMatch == nil {
 			return e
 		}
 	}

@@ -15,7 +15,8 @@ type labelIndex []labelOfMessage
 // labelOfMessage has the hash of a label, and the hash of the key of a message that has it.
 type labelOfMessage struct{ label, key uint32 }
 
-// anyLabel stands for the labels that a message has lost, which may have been any. A real label has a name.
+// anyLabel is listed for a message that has lost its labels, because such a message may match any search. No real label
+// equals it, because its name is empty.
 var anyLabel record.Label
 
 var labelSeed = maphash.MakeSeed()
@@ -37,7 +38,9 @@ func (x *labelIndex) add(key string, m *codec.Envelope) {
 // find returns a function that is true for the key of each message that has the label, or may have lost it. It returns
 // nil if the block has no such message.
 func (x labelIndex) find(l record.Label) (mayHave func(key string) bool) {
-	wanted, dropped := hashOf(l), hashOf(anyLabel)
+	wanted := hashOf(l)
+	dropped := hashOf(anyLabel)
+
 	var keys []uint32
 	for _, listed := range x {
 		if listed.label == wanted || listed.label == dropped {

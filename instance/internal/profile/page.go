@@ -83,7 +83,9 @@ func parsePage(b []byte) *page {
 
 	var scratch figures
 	for len(r.rest) > 0 {
-		_, _, _ = r.text(), r.text(), r.text()
+		for range 3 { // Three texts precede the cell of each row.
+			r.text()
+		}
 		if _, _, isValid := scratch.addCell(r.text()); !isValid {
 			return nil
 		}

@@ -164,7 +164,8 @@ func (d *Deliveries) End(request admin.DeliveryEnd) (admin.DeliveryAnswer, error
 func (d *Deliveries) Renew(request admin.DeliveryRenewal) (admin.RenewalAnswer, error) {
 	answer := admin.RenewalAnswer{Refused: map[string]string{}}
 	for _, name := range request.Attempts {
-		left, err := time.Duration(0), errNoAttempt
+		var left time.Duration
+		err := errNoAttempt
 		if a := d.find(name); a != nil {
 			left, err = a.renew()
 		}

@@ -200,7 +200,8 @@ func (a *attempt) finishEffect(e *effectCall, end *call.EffectEnd) error {
 	a.effects.running--
 
 	end.Delivery = onlyDelivery
-	end.Name, end.ID = e.name, e.id
+	end.Name = e.name
+	end.ID = e.id
 	_, err := a.call(end)
 	return err
 }

@@ -43,6 +43,7 @@ func Find(dir, cluster, name string) (Found, error) {
 			Detail: fmt.Sprintf("%d instances answer here: %s", len(all), namesOf(all)),
 			Mend:   "choose one with --instance NAME, and --cluster CLUSTER if two have that name"}
 	}
+
 	mend := "start one with `interlok-ha run`, or give its --socket PATH"
 	if others, err := FindAll(dir, "", ""); err == nil && len(others) > 0 {
 		mend = "these instances run here: " + namesOf(others)
@@ -70,10 +71,11 @@ func FindAll(dir, cluster, name string) ([]Found, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, notReached(err)
 	}
+
 	var all []Found
 	var closed error
 	for _, c := range clusters {
-		if !c.IsDir() || cluster != "" && c.Name() != cluster {
+		if !c.IsDir() || (cluster != "" && c.Name() != cluster) {
 			continue
 		}
 		files, err := os.ReadDir(filepath.Join(dir, c.Name()))
@@ -83,6 +85,7 @@ func FindAll(dir, cluster, name string) ([]Found, error) {
 			}
 			continue
 		}
+
 		for _, f := range files {
 			n, ok := strings.CutSuffix(f.Name(), socketSuffix)
 			isSocket := ok && f.Type()&fs.ModeSocket != 0
@@ -94,6 +97,7 @@ func FindAll(dir, cluster, name string) ([]Found, error) {
 			}
 		}
 	}
+
 	if len(all) > 0 {
 		closed = nil
 	}

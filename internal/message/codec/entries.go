@@ -56,7 +56,8 @@ func UndoIn(e *record.Effect) record.Undo {
 
 	var names [2]string
 	if json.Unmarshal(e.Result, &names) == nil {
-		u.Name, u.ID = names[0], names[1]
+		u.Name = names[0]
+		u.ID = names[1]
 	}
 	return u
 }

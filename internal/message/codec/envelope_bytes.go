@@ -194,8 +194,9 @@ func (m *Envelope) hasTagged() bool {
 
 // hasSource reports whether m has any of the fields that follow sourceTag.
 func (m *Envelope) hasSource() bool {
-	hasFlag := m.Repeats || m.Redone || m.stranded || m.once
-	return hasFlag || m.Stamp != ""
+	hasExportedFlag := m.Repeats || m.Redone
+	hasUnexportedFlag := m.stranded || m.once
+	return hasExportedFlag || hasUnexportedFlag || m.Stamp != ""
 }
 
 // endsAfterPayload reports whether all fields that are encoded after the payload are empty.

@@ -160,8 +160,11 @@ func splitFingerprint(s *record.Sender) (ofRequest, ofBroker string) {
 func appendEntries(b []byte, j *record.Journal) []byte {
 	b = binary.AppendUvarint(b, uint64(j.Entries()))
 
+	effects := j.Effects
+	reserved := reservedEntries(j)
+
 	var previous string
-	for effects, reserved := j.Effects, reservedEntries(j); len(effects)+len(reserved) > 0; {
+	for len(effects)+len(reserved) > 0 {
 		list := &effects
 		if len(effects) == 0 || (len(reserved) > 0 && reserved[0].Order < effects[0].Order) {
 			list = &reserved

@@ -159,7 +159,8 @@ func (m *Envelope) Trace(effects []record.Effect) (trace record.Trace) {
 		case h.form == formKnownName && h.n == 0:
 			t.Name = m.Step
 		case h.form == formKnownName:
-			t.Name, t.ID = effects[h.n-1].Name, effects[h.n-1].ID
+			t.Name = effects[h.n-1].Name
+			t.ID = effects[h.n-1].ID
 		default:
 			t.Name = string(r.bytes(h.n))
 		}

@@ -66,6 +66,7 @@ func (h host) choose(group netip.Addr, port uint16, name string) (Interface, err
 	if name != "" {
 		return h.named(group, name)
 	}
+
 	addr, err := h.route(netip.AddrPortFrom(group, port))
 	if err != nil {
 		// A route lookup for a link-local IPv6 group fails unless it names an interface. Use the interface
@@ -76,20 +77,27 @@ func (h host) choose(group netip.Addr, port uint16, name string) (Interface, err
 				return i, nil
 			}
 		}
+
 		// There is no route to the group, so use the only usable interface, if there is exactly one. An
 		// interface that has no address is still a candidate, because it may soon get one. Loopback is a
 		// candidate only if there is no other interface.
-		if i, ok := h.only(group, func(c card) bool {
-			return c.usable(false) == nil || len(h.cards) == 1 && group.Is4() && c.usable(true) == nil
-		}); ok {
+		isCandidate := func(c card) bool {
+			if c.usable(false) == nil {
+				return true
+			}
+			return len(h.cards) == 1 && group.Is4() && c.usable(true) == nil
+		}
+		if i, ok := h.only(group, isCandidate); ok {
 			return i, nil
 		}
 		return Interface{}, h.withAdvice(group, fmt.Errorf("cannot find the interface for group %v: %w", group, err))
 	}
+
 	for _, c := range h.cards {
-		if _, ok := c.network(addr); !ok || addr.Zone() != "" && addr.Zone() != c.name {
+		if _, ok := c.network(addr); !ok || (addr.Zone() != "" && addr.Zone() != c.name) {
 			continue
 		}
+
 		if err := c.usable(false); err != nil {
 			return Interface{}, h.withAdvice(group, fmt.Errorf("the route to group %v leads to %s, which %w", group, c.name, err))
 		}
@@ -190,18 +198,25 @@ func (h host) withAdvice(group netip.Addr, err error) error {
 	if six := netip.MustParseAddr("ff02::2710"); group.Is4() && !can(group) && can(six) {
 		return fmt.Errorf("%w; no interface has an IPv4 address; if the network has only IPv6, write failover.group=%v on all instances", err, six)
 	}
+
 	var names []string
 	for _, c := range h.cards {
-		a, loopback := c.addr(group), c.flags&net.FlagLoopback != 0
-		if !a.IsValid() || c.usable(true) != nil || group.Is6() && loopback {
+		a := c.addr(group)
+		loopback := c.flags&net.FlagLoopback != 0
+		if !a.IsValid() || c.usable(true) != nil {
+			continue
+		}
+		if group.Is6() && loopback {
 			continue // skip loopback, because most systems have no IPv6 multicast there
 		}
+
 		note := ""
 		if loopback {
 			note = ", this machine only"
 		}
 		names = append(names, fmt.Sprintf("%s (%v%s)", c.name, a.WithZone(""), note))
 	}
+
 	if len(names) == 0 {
 		return fmt.Errorf("%w; no interface is up with multicast and an %s address: set one up and name it with failover.interface", err, family(group))
 	}

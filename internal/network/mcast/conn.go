@@ -94,7 +94,10 @@ type sockets struct {
 // Names splits a list of network interfaces such as "eth0,eth1". An empty list yields the single name "",
 // which means that the interface is chosen automatically. Spaces separate names too, except on Windows.
 func Names(list string) []string {
-	names := strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ';' || r == ' ' && runtime.GOOS != "windows" })
+	names := strings.FieldsFunc(list, func(r rune) bool {
+		isSeparatingSpace := r == ' ' && runtime.GOOS != "windows"
+		return r == ',' || r == ';' || isSeparatingSpace
+	})
 	if len(names) == 0 {
 		return []string{""}
 	}
@@ -108,6 +111,7 @@ func Open(cfg Config) (*Conn, error) {
 	cfg.Group = cfg.Group.Unmap()
 	c := &Conn{every: lookEvery, claimed: make(chan struct{}, 1)}
 	c.SetPeers(cfg.Peers)
+
 	if cfg.Peers != nil && cfg.Interface == "" {
 		usual, _ := Choose(cfg.Group, cfg.Port, "", cfg.Never...) // the link of the group is about to claim it
 		c.usual.Store(&usual.Addr)
@@ -118,6 +122,7 @@ func Open(cfg Config) (*Conn, error) {
 		c.links = append(c.links, l)
 	}
 	reachesPeers := c.LocalAddr().IsValid()
+
 	var errs []error
 	for _, name := range Names(cfg.Interface) {
 		l := &link{cfg: cfg}
@@ -127,6 +132,7 @@ func Open(cfg Config) (*Conn, error) {
 		}
 		c.links = append(c.links, l)
 	}
+
 	if !c.LocalAddr().IsValid() {
 		return nil, errors.Join(errs...)
 	}
@@ -226,6 +232,7 @@ func (c *sockets) openGroup() error {
 	if err != nil {
 		return fmt.Errorf("cannot bind to group %v: %w", c.to, err)
 	}
+
 	join := &net.UDPAddr{IP: c.to.Addr().AsSlice()}
 	if c.to.Addr().Is4() {
 		err = ipv4.NewPacketConn(conn).JoinGroup(ifi, join)
@@ -236,6 +243,7 @@ func (c *sockets) openGroup() error {
 		conn.Close()
 		return fmt.Errorf("cannot join group %v on %s: %w", c.to.Addr(), c.ifi.Name, err)
 	}
+
 	_ = conn.SetReadBuffer(receiveBuffer) // a smaller buffer works too
 	c.group = conn
 	c.rest.most = c.held() / 4
@@ -248,6 +256,7 @@ func (c *sockets) openUnicast(cfg Config, port uint16) error {
 	if addr.Zone() != "" {
 		addr = addr.WithZone(c.ifi.zone())
 	}
+
 	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(addr, port)))
 	if err != nil && cfg.RequirePort {
 		return fmt.Errorf("cannot bind to %v port %d for the heartbeats of failover.peers: %w", c.ifi.Addr, port, err)
@@ -258,6 +267,7 @@ func (c *sockets) openUnicast(cfg Config, port uint16) error {
 	if err != nil {
 		return fmt.Errorf("cannot bind to %v: %w", c.ifi.Addr, err)
 	}
+
 	ifi := &net.Interface{Index: c.ifi.Index, Name: c.ifi.Name}
 	if c.ifi.Addr.Is4() {
 		p := ipv4.NewPacketConn(conn)
@@ -270,6 +280,7 @@ func (c *sockets) openUnicast(cfg Config, port uint16) error {
 		conn.Close()
 		return fmt.Errorf("cannot set up the socket for sending multicast on %s: %w", c.ifi.Name, err)
 	}
+
 	_ = conn.SetReadBuffer(receiveBuffer) // a smaller buffer works too
 	c.unicast = conn
 	c.local = conn.LocalAddr().(*net.UDPAddr).AddrPort()
@@ -319,7 +330,7 @@ func (c *Conn) Multicast(b []byte) error {
 func (c *Conn) Unicast(b []byte, to netip.AddrPort) error {
 	to = netip.AddrPortFrom(to.Addr().Unmap(), to.Port())
 	for s := range c.live {
-		if s.onLink(to.Addr()) || s.group == nil && slices.Contains(*c.peers.Load(), to) {
+		if s.onLink(to.Addr()) || (s.group == nil && slices.Contains(*c.peers.Load(), to)) {
 			return s.send(b, to)
 		}
 	}

@@ -82,6 +82,7 @@ func (c *Conn) serve(ctx context.Context, l *link, fn func(b []byte, from netip.
 		_ = c.open(l) // if this fails, the next call of serve tries again
 		return nil
 	}
+
 	to, err := c.receive(ctx, l, s, fn)
 	switch {
 	case ctx.Err() != nil:
@@ -97,6 +98,7 @@ func (c *Conn) serve(ctx context.Context, l *link, fn func(b []byte, from netip.
 	case err == nil:
 		return c.move(ctx, l, s, to)
 	}
+
 	for other := range c.live {
 		if other != s {
 			l.now.Store(nil)
@@ -118,6 +120,7 @@ func (c *Conn) receive(ctx context.Context, l *link, s *sockets, fn func(b []byt
 			return to, fmt.Errorf("cannot receive heartbeats: %w", err)
 		}
 	}
+
 	reading, ctx := errgroup.WithContext(ctx)
 	for _, conn := range s.all() {
 		reading.Go(func() error { return s.read(ctx, conn, conn == s.group, c.intercepted(s, fn)) })
@@ -127,6 +130,7 @@ func (c *Conn) receive(ctx context.Context, l *link, s *sockets, fn func(b []byt
 	} else {
 		to = c.watch(ctx, l, s)
 	}
+
 	cancel()
 	for _, conn := range s.all() {
 		_ = conn.SetReadDeadline(past) // this fails only if the socket is closed, which also ends a blocked read
@@ -145,12 +149,14 @@ func (c *sockets) read(ctx context.Context, conn *net.UDPConn, multicast bool, f
 		case tooLong(err):
 			n = len(buf)
 		case err != nil:
-			if fails++; fails >= maxFails || errors.Is(err, net.ErrClosed) {
+			fails++
+			if fails >= maxFails || errors.Is(err, net.ErrClosed) {
 				return fmt.Errorf("cannot receive heartbeats on %v: %w", conn.LocalAddr(), err)
 			}
 			timing.Sleep(ctx, pause)
 			continue
 		}
+
 		fails = 0
 		fn(buf[:n], from, multicast)
 		if multicast && c.rest.shouldPause(time.Now(), n) && !c.more() {

@@ -63,7 +63,7 @@ type lease struct {
 // update applies a received frame to the lease. It returns false if the frame must be ignored, because it
 // comes from another instance or an older epoch. Only a newer epoch can shorten the lease.
 func (l *lease) update(f frame) bool {
-	if f.instance != l.instance || l.fed && f.epoch < l.epoch {
+	if f.instance != l.instance || (l.fed && f.epoch < l.epoch) {
 		return false
 	}
 	if f.kind != kindFeed {

@@ -118,7 +118,9 @@ func keeperMain(args, environ []string) int {
 func checkFiles(o order) error {
 	for fd := fdNodeConn; fd < o.firstCommandFD()+len(o.Files); fd++ {
 		var stat unix.Stat_t
-		if err := unix.Fstat(fd, &stat); err != nil || fd == fdNodeConn && stat.Mode&unix.S_IFMT != unix.S_IFSOCK {
+		err := unix.Fstat(fd, &stat)
+		isSocket := stat.Mode&unix.S_IFMT == unix.S_IFSOCK
+		if err != nil || (fd == fdNodeConn && !isSocket) {
 			return fmt.Errorf("keeper: file %d was not inherited: this process is started by interlok-ha run, not by hand", fd)
 		}
 		unix.CloseOnExec(fd)
@@ -219,7 +221,7 @@ func (k *keeper) run() {
 	h := k.notifier
 	gone := k.cause == causeNodeGone
 	if h != nil {
-		gone = gone && h.awaitExit() || h.exited(0)
+		gone = (gone && h.awaitExit()) || h.exited(0)
 	}
 	if !gone {
 		return

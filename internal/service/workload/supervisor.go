@@ -91,7 +91,7 @@ func (s *Supervisor) Next(now time.Duration, r Result) Decision {
 	default:
 		return Decision{}
 	}
-	if s.policy.Restart == RestartNo || s.policy.Restart == RestartOnFailure && !r.Failed() {
+	if s.policy.Restart == RestartNo || (s.policy.Restart == RestartOnFailure && !r.Failed()) {
 		return Decision{Action: ActionGoodbye, Code: r.Code}
 	}
 

@@ -180,5 +180,5 @@ func (s *sweeper) marked(p proc) bool {
 		s.unknown++
 	}
 	at := bytes.Index(s.environ[:n], s.mark)
-	return at == 0 || at > 0 && s.environ[at-1] == 0
+	return at == 0 || (at > 0 && s.environ[at-1] == 0)
 }

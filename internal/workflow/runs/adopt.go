@@ -102,7 +102,7 @@ func (t *term) reconcile() {
 			arrived = append(arrived, key)
 		case r != nil && !exists:
 			t.forget(r)
-		case r != nil && !e.InFlight && !r.dirty && e.N > r.saved.N:
+		case r != nil && !e.InFlight && r.isSupersededBy(e.N):
 			t.adoptEnd(r)
 		// The run has ended. Either its end is about to be committed, or the run may be evicted.
 		case r != nil && !e.InFlight:
@@ -112,6 +112,9 @@ func (t *term) reconcile() {
 	}
 	t.adoptAll(arrived)
 }
+
+// isSupersededBy reports whether log record n is newer than the run's last write, and the run has no unsaved changes.
+func (r *run) isSupersededBy(n uint64) bool { return !r.dirty && n > r.saved.N }
 
 // adoptEnd removes a run from the term, because the cache has adopted its end from the other side of a split.
 func (t *term) adoptEnd(r *run) {

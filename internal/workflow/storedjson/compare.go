@@ -262,7 +262,8 @@ func (p position) compareSelfWritten(v, read reflect.Value, traits *traits) *dif
 	}
 
 	// A value that comes back as zero was left out, unless its methods have the same result when it stands alone.
-	isLeftOut := read.IsZero() && !isEmpty(v) && !callsItselfZero(v) && !p.restored(v).IsZero()
+	hasBecomeZero := read.IsZero() && !isEmpty(v) && !callsItselfZero(v)
+	isLeftOut := hasBecomeZero && !p.restored(v).IsZero()
 	return differenceIf(isLeftOut, isChanged)
 }
 
@@ -355,5 +356,7 @@ func fitsFloat(number string) bool {
 	float, _ := strconv.ParseFloat(number, 64)
 	exact, isNumber := new(big.Rat).SetString(number)
 	kept, isFinite := new(big.Rat).SetString(strconv.FormatFloat(float, 'g', -1, 64))
-	return number == "" || (isNumber && isFinite && exact.Cmp(kept) == 0)
+
+	areComparable := isNumber && isFinite
+	return number == "" || (areComparable && exact.Cmp(kept) == 0)
 }

@@ -211,6 +211,7 @@ func (p *play) handOver(ctx context.Context, s *scene) error {
 		to := p.others(m.name)[0]
 		p.strike("the request")
 		p.change(func() { p.note(m.name, harm, "is asked to hand over to %s", to) })
+
 		got, err := m.client.HandOver(ctx, to, limit)
 		switch {
 		case err == nil && got != to:
@@ -223,9 +224,10 @@ func (p *play) handOver(ctx context.Context, s *scene) error {
 				return err
 			}
 			return p.becomesSlave(ctx, m)
-		case admin.KindOf(err) != admin.KindIneligible && admin.KindOf(err) != admin.KindRefused || try == tries:
+		case (admin.KindOf(err) != admin.KindIneligible && admin.KindOf(err) != admin.KindRefused) || try == tries:
 			return err
 		}
+
 		// On a busy machine the master may refuse the hand-over, because the successor has just stalled or
 		// answers too late. Try again.
 		p.change(func() { p.note(m.name, plain, "refuses: %v; it is asked again", err) })

@@ -69,7 +69,7 @@ func (p *process) wait() bool {
 	_ = c.Read(func(fd uintptr) bool { // waits while false
 		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
 		ended = n > 0
-		return ended || err != nil && err != unix.EINTR
+		return ended || (err != nil && err != unix.EINTR)
 	})
 	return ended
 }
