@@ -206,7 +206,7 @@ func (n *Named) OrphansOf(key string) []Entry {
 	for i := range all { // this needs no lock, because the value of a diverged entry never changes
 		all[i].Value = bytes.Clone(all[i].Value)
 	}
-	slices.SortFunc(all, func(a, b Entry) int { return a.Orphan.Compare(*b.Orphan) })
+	slices.SortFunc(all, func(a, b Entry) int { return comparePos(*a.Orphan, *b.Orphan) })
 	return all
 }
 

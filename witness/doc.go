@@ -29,7 +29,16 @@ type Store interface {
 	Close() error
 }
 
-// State is what a Store contains. Its field Value is the stored value, and is "" if nothing was ever written. Its field
-// Life changes whenever the database may have lost writes that it had acknowledged. The aliased type describes the
-// other fields, with which a driver reveals copies and a database that grows with each write.
+// State is what a Store contains. Its field Keeps is a bool, and the others are strings:
+//
+//   - Value is the stored value. It is "" if nothing was ever written.
+//   - Life is an id that changes whenever the database may have lost writes that it had acknowledged. That happens
+//     after a restore, or when a replica takes over.
+//   - Keeps is true if every write makes the database grow, because it retains old values, as etcd does. The master
+//     then writes as rarely as it can.
+//   - Server names the server, or the group of servers that decide together, and stays the same across restarts. A copy
+//     of the value on another server has no vote. Server is empty if the database itself ensures that replicas accept
+//     no writes.
+//   - Origin is set if Value may be a copy although Server does not show that, because two servers can have the same
+//     id. It names the place where Value was written. Such a value has no vote, like any other copy.
 type State = register.State

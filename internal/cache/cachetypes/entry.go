@@ -1,7 +1,6 @@
 package cachetypes
 
 import (
-	"cmp"
 	"encoding/hex"
 	"time"
 )
@@ -26,12 +25,7 @@ type Pos struct {
 }
 
 // Less reports whether p lies before q.
-func (p Pos) Less(q Pos) bool { return p.Compare(q) < 0 }
-
-// Compare returns -1 if p lies before q, 0 if both are equal, and otherwise 1.
-func (p Pos) Compare(q Pos) int {
-	return cmp.Or(cmp.Compare(p.Epoch, q.Epoch), cmp.Compare(p.N, q.N))
-}
+func (p Pos) Less(q Pos) bool { return p.Epoch < q.Epoch || (p.Epoch == q.Epoch && p.N < q.N) }
 
 // InstanceID identifies an instance: 128 random bits, which are new at each start of the process.
 type InstanceID [16]byte
