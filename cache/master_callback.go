@@ -7,7 +7,8 @@ import (
 )
 
 // A callback is a fence for which no goroutine waits. Instead, the goroutine that completes the commit calls the
-// fence's function, which saves a wake-up. The caller is usually the reader of a slave's acks, or the disk's writer.
+// fence's function, which saves a wake-up. That goroutine is usually the reader of a slave's acks, or the disk's
+// writer.
 
 // callbackTimeout is how long a callback waits for its commit. A callback has no context that could end the wait. So
 // after this time it fails, and its caller continues to wait in Held, which takes a context.

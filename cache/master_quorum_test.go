@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// votingFromDisk makes a hello that of a slave which commits on disk by a quorum.
+// votingFromDisk changes a hello, so that its slave announces that it commits on disk by a quorum.
 func votingFromDisk(h *hello) { h.votesFromDisk = true }
 
 // threeCopies is a master with two slaves in sync, which have acknowledged the whole log.
@@ -144,7 +144,7 @@ func TestCommitWaitsUntilTheSlavesKnowThatTheyAreUnlisted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newThreeCopies(t, nil)
 
-		// The slow slave returns with the rule, but has not received the new list yet.
+		// The slow slave reconnects and now votes from its disk, but has not received the new list yet.
 		c.slow = c.connectSlave(2, votingFromDisk)
 		c.ackAll(c.slow)
 		list := c.Pos().N

@@ -49,7 +49,8 @@ func (r *rig) cutPowerAfter(calls int) *outage {
 	return o
 }
 
-// leave applies cut to each rename that is not on the disk. A folder cannot have two names.
+// leave calls cut for each rename that is not on the disk, the newest first. It ignores the error of a cut that would
+// give a folder two names, which is impossible.
 func (o *outage) leave(cut func(target, source string) error) {
 	for _, rename := range slices.Backward(o.unsynced) {
 		target, source := rename[0], rename[1]

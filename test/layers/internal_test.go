@@ -39,7 +39,7 @@ func TestInternalHasAFolderForEachSubject(t *testing.T) {
 	}
 }
 
-// This holds for rigs too, which belong to no group.
+// TestLayers checks this too, but not for the test rigs, because they belong to no group.
 func TestInternalImportsNoPublicPackage(t *testing.T) {
 	for _, f := range files(t, "../..") {
 		for _, imported := range ownImports(f) {

@@ -11,8 +11,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 )
 
-// The clock of a bubble moves only while all goroutines wait. So a commit that takes no longer than its syncs has
-// needed no ping and no other timer, which would hide a lost wake-up.
+// In package synctest, the clock moves only while all goroutines wait. So if a commit takes no longer than its syncs,
+// it has not waited for a ping or another timer. Such a timer would hide a lost wake-up.
 
 var errNoCallback = errors.New("the callback has reported no commit")
 
@@ -106,7 +106,7 @@ func TestCommitsWaitForNoTimer(t *testing.T) {
 	}
 }
 
-// The receiver of the slave is in the first sync that hangs, so another goroutine has to take over its stream.
+// The slave's receiver makes the first sync that hangs, so another goroutine has to take over its stream.
 func TestHangingDiskOfASlaveDelaysOnlyOneCommitBriefly(t *testing.T) {
 	withQuietCluster(t, Link{}, 0, func(t *testing.T, m *commitModel) {
 		m.wantCommitsWithin(0, 1, 3)

@@ -52,7 +52,7 @@ export class Stream {
     opening.on("error", (cause) => this.#fail(cause));
     opening.on("upgrade", (_, socket) => this.#use(socket, socketPath));
 
-    // The reason why the instance has refused the stream answers each request.
+    // If the instance refuses the upgrade, its response becomes the answer to every pending request.
     opening.on("response", (response) => {
       readText(response).then(
         (text) => this.#takeAll().forEach((pending) => pending.resolve({ status: response.statusCode ?? 0, text })),
@@ -114,7 +114,7 @@ export class Stream {
   }
 }
 
-/** Writes a line. The lines of all handlers that are ready to go on share one system call. */
+/** Writes a line. The lines of all handlers that are ready to run are sent with one system call. */
 function send(socket: Socket, line: string): void {
   if (!socket.writableCorked) {
     socket.ref().cork();

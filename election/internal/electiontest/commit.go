@@ -34,7 +34,8 @@ type tally struct {
 	probedAt time.Duration
 	reported election.Committed
 
-	// unlistedAt is the first record since the master lists no slave as surely in sync. It is 0 while it lists them.
+	// unlistedAt is the record from which on the master lists no slave as surely in sync. It is 0 while the master
+	// lists its slaves.
 	unlistedAt uint64
 }
 

@@ -29,8 +29,8 @@ const (
 	maxDeliveryLine = maxStepsBody + 64
 )
 
-// opensDeliveryStream reports whether a request asks for the upgrade, and may have it. Over TCP each request has to
-// send the token, which may have been withdrawn since the last one.
+// opensDeliveryStream reports whether a request asks for the upgrade, and may have it. TCP gets no stream, because
+// there each request has to send the token, which may have been withdrawn since the last request.
 func opensDeliveryStream(r *http.Request) bool {
 	_, isLocal := r.Context().Value(http.LocalAddrContextKey).(*net.UnixAddr)
 	return isLocal && r.Header.Get("Upgrade") == deliveryProtocol

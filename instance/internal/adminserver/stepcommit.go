@@ -2,9 +2,9 @@ package adminserver
 
 import "github.com/interlok-ha/interlok-ha/internal/message/ledger"
 
-// The calls of one read share a commit, and the goroutine that completes it answers them. That goroutine belongs to the
-// cache, and must not block. So a worker is started for whatever may: a commit that fails or takes long, and an answer
-// that needs more than a commit.
+// The calls of one read share a commit, and the goroutine that completes the commit answers them. That goroutine
+// belongs to the cache, and must not block. So a worker goroutine takes over the cases that can block: a commit that
+// fails or takes long, and an answer that needs more than a commit.
 
 // handOverCalls begins the commit of the calls since the last read.
 func (s *stepStream) handOverCalls() {
@@ -14,7 +14,7 @@ func (s *stepStream) handOverCalls() {
 	}
 }
 
-// handOver begins the wait of a batch of calls.
+// handOver begins the commit of a batch of calls, and does not wait for it.
 func (s *stepStream) handOver(batch streamItem) {
 	if !s.admit(batch) {
 		return
@@ -31,7 +31,8 @@ func (s *stepStream) handOver(batch streamItem) {
 	})
 }
 
-// admit counts a batch, and reports whether its wait may begin. Otherwise it has queued the calls.
+// admit adds a batch to the stream's counters, and reports whether its commit may begin. If too many commits are open,
+// it queues the calls instead, and returns false.
 func (s *stepStream) admit(batch streamItem) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,7 +58,7 @@ func (s *stepStream) startWorker(batch streamItem) {
 	})
 }
 
-// answerBatch sends the final answers of a batch, whose place the queued calls then take. It does not block.
+// answerBatch sends the final answers of a batch, and then begins the commit of any queued calls. It does not block.
 func (s *stepStream) answerBatch(batch streamItem) {
 	for i := range batch.calls {
 		p := &batch.calls[i]

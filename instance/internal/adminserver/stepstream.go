@@ -32,7 +32,7 @@ const (
 	maxStreamBacklog = 64 << 20
 	callOverhead     = 512     // bytes added for each waiting call
 	workerOverhead   = 8 << 10 // bytes added for a call that needs a worker of its own, for the goroutine's stack
-	maxOpenCommits   = 1024    // beyond this many batches, further calls share the commit after the next that ends
+	maxOpenCommits   = 1024    // if this many batches wait, further calls are queued until one of them ends
 )
 
 // withStream returns a handler that serves the upgrade of a connection to a stream of steps. It passes other
@@ -215,8 +215,8 @@ func (s *stepStream) flush() {
 	s.writeAnswers()
 }
 
-// writeAnswersSoon is writeAnswers for a goroutine that must not block. It writes what the socket has room for, and
-// leaves the rest to a new goroutine. The caller holds s.mu.
+// writeAnswersSoon is like writeAnswers, but does not block. It writes what the socket has room for, and leaves the
+// rest to a new goroutine. The caller holds s.mu.
 func (s *stepStream) writeAnswersSoon() {
 	if s.writing || len(s.answers) == 0 {
 		return

@@ -187,7 +187,7 @@ func (c *Client) do(ctx context.Context, method, path string, body any, read fun
 	return c.send(req, read)
 }
 
-// send is like do for a request that is complete.
+// send is like do, but takes a request that the caller has built.
 func (c *Client) send(req *http.Request, read func(io.Reader) error) error {
 	ctx, cancel := context.WithCancelCause(req.Context())
 	defer cancel(nil)

@@ -14,9 +14,11 @@ type FlightChanges struct {
 
 // Amender amends and commits the messages of one named cache. It is for package mirror, and programs do not need it.
 type Amender interface {
-	// AfterCommit calls then once, when all writes so far are committed as by Cache.HeldOrAlone. If that fails or takes
-	// long, the argument is false, and HeldOrAlone has the outcome. Any goroutine may make the call, also before
-	// AfterCommit returns. Other commits wait meanwhile, so then must not block, nor wait for a writer of the cache.
+	// AfterCommit calls the function then once, with true when all writes so far are committed as by Cache.HeldOrAlone.
+	// If the commit fails or takes long, the argument is false, and the caller gets the outcome from HeldOrAlone.
+	//
+	// The function may run in any goroutine, even before AfterCommit returns. Other commits wait while it runs, so it
+	// must not block, or wait for a writer of the cache.
 	AfterCommit(then func(isCommitted bool))
 	// Amend replaces the value of a message, and does not wait for slaves. The value may be only slightly larger,
 	// because no limit is checked. If Amend returns false, it has written nothing, and the caller can write as usual.

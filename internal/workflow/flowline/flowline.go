@@ -51,7 +51,7 @@ var encoding = json.JoinOptions(legacy.DefaultOptionsV1(), jsontext.EscapeForHTM
 // Encode returns the JSON of a call or an answer, which has no line feed.
 func Encode(body any) ([]byte, error) { return json.Marshal(body, encoding) }
 
-// decoding reads the JSON once. With the errors of package encoding/json, it would first be checked in a further pass.
+// decoding turns off the error semantics of package encoding/json, which would need a second pass over the JSON.
 var decoding = json.JoinOptions(legacy.DefaultOptionsV1(), legacy.ReportErrorsWithLegacySemantics(false))
 
 // DecodeAnswer decodes the JSON of an answer. It ignores unknown fields, which a later release may send.
@@ -93,8 +93,8 @@ func Split[Word Op | Kind](line []byte) (tag uint64, _ Word, rest []byte) {
 	return tag, Word(word), rest
 }
 
-// Read returns a copy of the next line, without its end. It truncates a line that exceeds the limit, but the result
-// still exceeds it.
+// Read returns a copy of the next line, without its line feed. A line that exceeds the limit is truncated, but stays
+// longer than the limit, so that the caller can detect it.
 func Read(r *bufio.Reader, limit int) (line []byte, _ error) {
 	for {
 		part, err := r.ReadSlice('\n')

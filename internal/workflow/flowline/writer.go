@@ -14,8 +14,8 @@ const (
 	maxKeptBuffer = 1 << 20
 )
 
-// FewCalls is the number of open calls up to which a line is unlikely to be joined by another. A program that waits for
-// one run has three: the tasks, the wait, and a report.
+// FewCalls is the number of open calls up to which a line is unlikely to share its write with another. A program that
+// waits for one run has three open calls: one for its tasks, the wait, and a report.
 const FewCalls = 4
 
 // Writer writes the lines of many goroutines to one connection, as many as possible with each system call. After an
@@ -58,7 +58,8 @@ func (w *Writer) Abandon(tag uint64) {
 	w.queue(head(tag, string(Abandon)), nil, false)
 }
 
-// queue adds a line, and makes sure that it is written. The caller holds mu, which isAlone may release meanwhile.
+// queue adds a line, and makes sure that it is written. The caller holds mu. If isAlone is true, queue may release mu
+// while it writes.
 func (w *Writer) queue(head, body []byte, isAlone bool) {
 	w.queued = append(w.queued, head...)
 	w.queued = append(w.queued, body...)

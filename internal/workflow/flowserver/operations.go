@@ -38,7 +38,7 @@ type call struct {
 	compares    bool
 	defaultForm string
 
-	// mayNotLast says that a wait has to free its stream.
+	// mayNotLast says that a wait has to end after briefWait, because too many streams are open.
 	mayNotLast bool
 
 	// A call of work has these fields. ordered is a value of [flowapi.OrderedHeader].
@@ -91,7 +91,7 @@ func method[Engine, In, Out any](f func(Engine, context.Context, In) (Out, error
 	}
 }
 
-// briefWait is how long a wait takes that may not last. That is enough to return a run that has ended.
+// briefWait limits a wait while too many streams are open. It is long enough to return a run that has ended.
 const briefWait = 10 * time.Millisecond
 
 func wait(ctx context.Context, cfg *Config, c call) (any, error) {

@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// maxHeldBytes limits the memory of a stream's open calls, each of which counts with its line and callOverhead.
-	// Waits have this limit to themselves, because they may wait for the other calls. Reports have none, because the
-	// number of attempts limits them.
+	// maxHeldBytes limits the memory of a stream's open calls. Each call counts as the size of its line plus
+	// callOverhead. Waits are counted separately, so that they cannot crowd out the calls for which they wait. Reports
+	// have no such limit, because the number of attempts limits them.
 	maxHeldBytes = 64 << 20
 	callOverhead = 8 << 10
 
@@ -160,7 +160,7 @@ func (c *openCall) parse(size int, rest []byte) (time.Duration, error) {
 	return apihttp.CappedMillis(int64(ms)), nil
 }
 
-// admit makes a call an open one, unless that exceeds a limit.
+// admit registers a call as open, or returns an error if that would exceed a limit.
 func (s *session) admit(c *openCall, timeout time.Duration) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,8 +16,8 @@ import (
 const (
 	// maxStreams leaves connections of the listener for other requests, such as one to hand mastership over.
 	maxStreams = 384
-	// With more than crowdedStreams, a wait may not hold a stream. Each waiting thread of Python has one of its own,
-	// and those could leave none for the reports of the awaited runs.
+	// crowdedStreams is the number of open streams above which waits are cut short. Each waiting Python thread has a
+	// stream of its own, so waits could otherwise leave no stream for the reports of the awaited runs.
 	crowdedStreams = 256
 )
 
@@ -31,7 +31,8 @@ func (cfg *Config) withUpgrade(h apihttp.Handler) apihttp.Handler {
 	cfg.upgrades = apihttp.NewSemaphore(maxStreams, admin.KindBusy)
 	upgrade := cfg.upgrades.Limit(cfg.upgrade)
 	return func(w http.ResponseWriter, r *http.Request) (any, error) {
-		// Over TCP each request has to send the token, which may have been withdrawn since the last one.
+		// TCP gets no stream, because there each request has to send the token, which may have been withdrawn since the
+		// last request.
 		_, isLocal := r.Context().Value(http.LocalAddrContextKey).(*net.UnixAddr)
 		if isLocal && cfg.Engine != nil && r.Header.Get("Upgrade") == flowline.Protocol {
 			return upgrade(w, r)

@@ -13,9 +13,10 @@ type group struct {
 	// via names the interface of those rows whose works name none.
 	via     string
 	program func(*source) []string
-	// fill is empty, or the work that stores messages. Each size is then their number, before its rows are measured.
+	// fill names the work that stores messages before the rows are measured, or is empty. If it is set, each size is
+	// the number of stored messages.
 	fill string
-	// isNew says that the last release lacks the feature, and so takes no turns.
+	// isNew says that the last release lacks the feature, so that release is not measured.
 	isNew bool
 	// firstTurn is the least time for which the program is warmed up, if its runtime compiles it meanwhile.
 	firstTurn time.Duration

@@ -51,7 +51,7 @@ def _make(factory: Factory) -> Any:
 
 
 def _has_work() -> bool:
-    """Return whether a try has a manager, or has writes of SQLAlchemy to be checked."""
+    """Return whether a try needs wrapping: in a context manager, or in the check of SQLAlchemy's writes."""
     return bool(_factories) or _sqlalchemy_writes.listen()
 
 

@@ -140,7 +140,10 @@ class Pool:
 
 
 def _may_use_pool() -> bool:
-    """A socket of gevent works only in the thread that has made it, so only the process's first thread keeps those."""
+    """Return whether this thread may use the pool of streams.
+
+    A socket of gevent works only in the thread that has made it. So under gevent, only the process's first thread may.
+    """
     return socket.socket.__module__ == "socket" or threading.get_native_id() == os.getpid()
 
 

@@ -128,7 +128,10 @@ def fields(kind: Any, args: tuple[Any, ...] = ()) -> dict[str, Any]:
 
 @functools.lru_cache(maxsize=1024)
 def _own_fields(kind: Any) -> dict[str, Any]:
-    """Do the same as fields for a class that is no model, and leave its type variables. Callers share the result."""
+    """Return the fields of a class that is not a model, without resolving its type variables.
+
+    The result is cached, so callers must not change it.
+    """
     if is_named_tuple(kind):
         names = kind._fields
     elif is_typed_dict(kind):

@@ -52,7 +52,7 @@ class _LoopStream:
         if self._answers:
             self._unsent += tag + b"\tabandon\n"
             self._write()
-        else:  # The loop may end before the instance answers.
+        else:  # No call is left, and the loop may end before the instance answers, so close the stream.
             self._release()
             self.stream.conn.close()
 
@@ -113,7 +113,7 @@ class _LoopStream:
         self._answers.clear()
 
     def _release(self) -> None:
-        """Leave the loop nothing to do with the stream."""
+        """Detach the stream from its event loop."""
         del _borrowed[id(self._loop), self.stream.path]
         self._loop.remove_reader(self._fd)
         if self._awaits_room:

@@ -39,7 +39,7 @@ def dump(what: str, value: object, hint: Any) -> Any:
 
 def _form(value: object, data: object) -> str:
     """Return the form of the data for a value, or "" if it has to be stored without regard to its annotation."""
-    if data is value:  # Only a plain value is its own data.
+    if data is value:  # The conversion to data returns only plain values unchanged.
         return TYPED
     try:
         return TYPED if _socket.decode(_socket.encode(value)) == data else ""

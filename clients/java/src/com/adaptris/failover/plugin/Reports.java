@@ -97,7 +97,7 @@ final class Reports {
     final Run run;
     final String json;
 
-    /** It completes with null if the fence needs a request of its own. */
+    /** The instance's answer, or null if the fence has to be sent in a request of its own. */
     final CompletableFuture<Instance.Answer> answer = new CompletableFuture<>();
 
     SharedFence(Run run, String json) {
@@ -291,7 +291,8 @@ final class Reports {
         continue;
       }
 
-      // An error may concern another message, so each fence is then sent again alone. That renews a granted one.
+      // An error may concern only one of the messages, so each fence is then sent again in a request of its own. If the
+      // instance has already granted a fence, the second request only renews it.
       Instance.Answer a = request.send();
       for (SharedFence fence : request.shared) fence.answer.complete(a.status == 200 ? a : null);
       if (a.status != 200 && !a.refused()) Instance.pause(100);
@@ -390,8 +391,8 @@ final class Reports {
     }
 
     /**
-     * Adds a fence after the whole queue was offered to this request. It returns false if the fence could overtake a
-     * report of its run. The caller holds the lock.
+     * Adds a fence to this request, or returns false if the fence could overtake a report of its run. The caller holds
+     * the lock, and has already added as many queued reports as fit.
      */
     boolean share(SharedFence fence) {
       if (isFull() || !isFree(fence.run)) return false;
