@@ -194,9 +194,8 @@ func (m *Envelope) hasTagged() bool {
 
 // hasSource reports whether m has any of the fields that follow sourceTag.
 func (m *Envelope) hasSource() bool {
-	hasExportedFlag := m.Repeats || m.Redone
-	hasUnexportedFlag := m.stranded || m.once
-	return hasExportedFlag || hasUnexportedFlag || m.Stamp != ""
+	hasRepetitionFlag := m.Repeats || m.Redone || m.once
+	return hasRepetitionFlag || m.stranded || m.Stamp != ""
 }
 
 // endsAfterPayload reports whether all fields that are encoded after the payload are empty.
