@@ -33,7 +33,7 @@ const (
 // watchMachine periodically tests whether the state directory can be written and whether this machine has
 // free memory, until ctx ends.
 func (n *Node) watchMachine(ctx context.Context) error {
-	n.machine.hasNoVolume.Store(lacksVolume(n.settings))
+	n.machine.hasNoVolume.Store(volume.IsMissing(volumeState(n.settings)))
 
 	var writes async.Queue
 	async.Poll(ctx, machineTestInterval, func() bool {
@@ -90,12 +90,13 @@ func ownMemory() (total, released, objects uint64) {
 	return samples[0].Value.Uint64(), samples[1].Value.Uint64(), samples[2].Value.Uint64()
 }
 
-// lacksVolume reports whether the state of an instance would vanish with its container.
-func lacksVolume(s *config.Settings) bool {
-	return volume.IsMissing(volume.State{
+// volumeState describes the state directory by the settings. Package doctor has the same function, because package
+// volume may not import package config.
+func volumeState(s *config.Settings) volume.State {
+	return volume.State{
 		Dir:       s.StateDir,
 		IsDefault: s.Shown("failover.state.dir").Origin == "default",
 		MustLast:  s.Commits() && s.Cache.Commit == config.CommitDisk,
 		Interface: s.Network.Interface,
-	})
+	}
 }

@@ -25,7 +25,7 @@ func (a *app) testEngineCmd() *cobra.Command {
 	}
 }
 
-// openTestCache is a [testkit.OpenCache].
+// openTestCache is a [testkit.OpenCache]. Package flowtest has the same function, so change both.
 func openTestCache() (testkit.LoneCache, error) {
 	began := time.Now()
 	c, err := cache.Open(cache.Config{

@@ -11,7 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/workflow/testkit"
 )
 
-// openTestCache is a [testkit.OpenCache].
+// openTestCache is a [testkit.OpenCache]. The command interlok-ha has the same function, so change both.
 func openTestCache() (testkit.LoneCache, error) {
 	began := time.Now()
 	c, err := cache.Open(cache.Config{
