@@ -64,6 +64,27 @@ func TestSomebodyReadsEachAnswer(t *testing.T) {
 	}
 }
 
+// The first caller reads for both. Its answer comes first, so it has to pass the reading on when it returns.
+func TestCallerThatReadsPassesTheReadingOn(t *testing.T) {
+	calls, far := restingStream(t, time.Hour, time.Hour)
+
+	var results []<-chan error
+	for want := 1; want <= 2; want++ {
+		results = append(results, request(calls, "ignored"))
+		for open := 0; open < want; time.Sleep(time.Millisecond) {
+			mu.Lock()
+			open = len(calls.s.open)
+			mu.Unlock()
+		}
+	}
+
+	const firstTag = 2 // restingStream has made the call with the tag 1.
+	for i, result := range results {
+		fmt.Fprintf(far, "%d\t0\n", firstTag+i)
+		wantResult(t, result, nil)
+	}
+}
+
 func TestCallerThatReadsNoticesSilenceAndAHangUp(t *testing.T) {
 	calls, _ := restingStream(t, 100*time.Millisecond, time.Hour)
 	wantResult(t, request(calls, "ignored"), ErrUnreachable)
