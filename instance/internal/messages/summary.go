@@ -70,12 +70,14 @@ func (a *API) summarise(ctx context.Context) (cachetypes.Blocks, []summary) {
 	for i, version := range blocks.Versions {
 		if (version == 0 || version != all[i].version) && ctx.Err() == nil {
 			all[i] = summary{version: version}
-			blocks.Walk(i, nil, func(e *cache.Entry) {
+			blocks.WalkPlaces(i, nil, func(place byte, e *cache.Entry) {
 				var ok bool
 				if m, ok = decode(e); ok {
 					all[i].add(e, &m)
+					all[i].labels.add(place, &m)
 				}
 			})
+			slices.Sort(all[i].labels)
 		}
 	}
 
@@ -86,7 +88,6 @@ func (a *API) summarise(ctx context.Context) (cachetypes.Blocks, []summary) {
 // add counts the message m of the entry e.
 func (s *summary) add(e *cache.Entry, m *codec.Envelope) {
 	s.hasOrderKeys = s.hasOrderKeys || runs.NeedsOrder(m)
-	s.labels.add(e.Key, m)
 
 	t := traitsOf(e, m)
 	i := slices.IndexFunc(s.groups, func(g group) bool { return g.traits == t })
@@ -107,8 +108,8 @@ type estimate struct {
 	count  int   // the greatest number of messages that can match
 	exact  bool  // whether exactly that many match
 	newest int64 // no matching message was changed later than this
-	// mayMatch returns false for the key of a message that need not be read. It is nil if no key is ruled out.
-	mayMatch func(key string) bool
+	// places has the places in the block of the messages that have to be read. It is nil if none is ruled out.
+	places []byte
 }
 
 // estimate returns how many messages of the summarised block the filter may select, without reading them. The filter
@@ -118,8 +119,8 @@ func (s *summary) estimate(f *filter, now int64) estimate {
 	needsContent := hasTextFilter || f.selector != nil
 	e := estimate{exact: !needsContent, newest: math.MinInt64}
 	if f.Label != "" {
-		e.mayMatch = s.labels.find(f.label)
-		if e.mayMatch == nil {
+		e.places = s.labels.find(f.labelHash)
+		if e.places == nil {
 			return e
 		}
 	}

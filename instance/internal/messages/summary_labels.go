@@ -8,48 +8,40 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
-// labelIndex says which messages of a block may have a label, so that a search by label reads only those. It takes
-// eight bytes for each label. Hashes can collide, so the filter still checks each message that is read.
-type labelIndex []labelOfMessage
+// labelIndex says which messages of a block may have a label, so that a search by label reads only those. It has one
+// number for each label of each message: the label's hash, with the message's place in the block as the lowest byte.
+// Hashes can collide, so the filter still checks each message that is read. The index must be sorted before a search.
+type labelIndex []uint32
 
-// labelOfMessage has the hash of a label, and the hash of the key of a message that has it.
-type labelOfMessage struct{ label, key uint32 }
+// placeBits are the bits of a number in a labelIndex that have the place.
+const placeBits = 0xff
 
-// anyLabel is listed for a message that has lost its labels, because such a message may match any search. No real label
-// equals it, because its name is empty.
-var anyLabel record.Label
+// anyLabel is listed as the hash for a message that has lost its labels, because such a message may match any search.
+const anyLabel = 0
 
 var labelSeed = maphash.MakeSeed()
 
-func hashOf[T comparable](v T) uint32 { return uint32(maphash.Comparable(labelSeed, v)) }
+func hashOfLabel(l record.Label) uint32 { return uint32(maphash.Comparable(labelSeed, l)) &^ placeBits }
 
-// add lists the labels of the message m, whose entry has this key.
-func (x *labelIndex) add(key string, m *codec.Envelope) {
-	labels := m.Labels()
-	if m.LacksLabels() {
-		labels = append(labels, anyLabel)
+// add lists the labels of the message m, which has this place in its block.
+func (x *labelIndex) add(place byte, m *codec.Envelope) {
+	for _, l := range m.Labels() {
+		*x = append(*x, hashOfLabel(l)|uint32(place))
 	}
-
-	for _, l := range labels {
-		*x = append(*x, labelOfMessage{hashOf(l), hashOf(key)})
+	if m.LacksLabels() {
+		*x = append(*x, anyLabel|uint32(place))
 	}
 }
 
-// find returns a function that is true for the key of each message that has the label, or may have lost it. It returns
-// nil if the block has no such message.
-func (x labelIndex) find(l record.Label) (mayHave func(key string) bool) {
-	wanted := hashOf(l)
-	dropped := hashOf(anyLabel)
+// find returns the place of each message that has a label with this hash, or may have lost it.
+func (x labelIndex) find(hash uint32) []byte {
+	return append(x.placesOf(hash), x.placesOf(anyLabel)...)
+}
 
-	var keys []uint32
-	for _, listed := range x {
-		if listed.label == wanted || listed.label == dropped {
-			keys = append(keys, listed.key)
-		}
+func (x labelIndex) placesOf(hash uint32) (places []byte) {
+	i, _ := slices.BinarySearch(x, hash)
+	for ; i < len(x) && x[i]&^placeBits == hash; i++ {
+		places = append(places, byte(x[i]))
 	}
-
-	if len(keys) == 0 {
-		return nil
-	}
-	return func(key string) bool { return slices.Contains(keys, hashOf(key)) }
+	return places
 }
