@@ -45,7 +45,8 @@ func TestReference(t *testing.T) {
 	}
 	page += "\nWhere the table says that a switchover waits, the chosen slave must become ready within " +
 		"`failover.workload.stop.timeout`. If that slave does not answer, or has the reason `late`, the switchover " +
-		"waits only a moment. If the time runs out, the master keeps working, and `switchover` exits with 1.\n\n" +
+		"waits only a moment. If the slave is not ready in time, the master keeps working, and `switchover` exits " +
+		"with 1.\n\n" +
 		"Some reasons need more explanation:\n\n" +
 		"- `late` means that the instance's process was paused briefly. The reason clears after one heartbeat " +
 		"interval (`failover.delay`).\n" +
@@ -57,8 +58,8 @@ func TestReference(t *testing.T) {
 		"for the length of a lease, and the master has recorded it as a voter. Only the instance itself shows this " +
 		"reason.\n" +
 		"- `lacking` is shown instead of `command` if a candidate lacks a command, unit or floating address that " +
-		"[the others have](cluster.md#the-same-service-everywhere). `lacking` is the only reason for which `/readyz` " +
-		"still answers 200, so that you can change the service on one machine at a time.\n"
+		"[the others have](cluster.md#the-same-service-everywhere). Unlike the other reasons, `lacking` lets " +
+		"`/readyz` answer 200, so that you can change the service on one machine at a time.\n"
 	manual.Generated(t, "docs/reference/problems.md", page)
 }
 
