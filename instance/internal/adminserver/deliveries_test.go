@@ -45,7 +45,7 @@ var deliveryOperations = []operation{
 	{
 		path: admin.DeliveriesEnd, methods: "POST",
 		summary: "End an attempt, and wait for the commit. The answer is 409 while an effect is in progress. It is " +
-			"also 409 if the message cannot end, because an effect was refused or `value` exceeds 64 KiB",
+			"also 409 if an effect was refused or `value` exceeds 64 KiB, because the message then cannot end",
 		body: admin.DeliveryEnd{}, answers: map[int]any{200: admin.DeliveryAnswer{}},
 		tries: []try{{admin.DeliveriesEnd, `{"attempt":"a","outcome":"failed","error":"down"}`, 200}},
 	},

@@ -56,9 +56,9 @@ type (
 var parameters = map[string]object{
 	"serviceWaitMs": {
 		"description": "A switchover, or the drain of a master, waits until the service has worked on the new master " +
-			"for five seconds. This parameter limits that wait, counted from the request, and the limit is at most " +
-			"ten minutes. At the limit the request fails, but the handover is not undone. With 0 the request does " +
-			"not wait for the service",
+			"for five seconds. This parameter limits that wait, counted from the start of the request. The maximum " +
+			"is ten minutes. When the limit is reached, the request fails, but the handover is not undone. With 0 " +
+			"the request does not wait for the service",
 		"schema": object{"type": "integer", "minimum": 0},
 	},
 	"after": {
@@ -172,7 +172,7 @@ var parameters = map[string]object{
 		"description": "Select only messages in this state. `in-flight` includes `running` and `given-up`. " +
 			"`repeated` selects messages in which a step may have had its effect twice. `unfinished` selects " +
 			"messages that have an unfinished undo (a compensating action), or that the status reports as stuck. " +
-			"`in-doubt` selects messages that have not succeeded although an effect may have happened",
+			"`in-doubt` selects messages that have not succeeded, but may have had an effect",
 		"schema": object{"type": "string", "enum": listedStates()},
 	},
 	"phase": {
@@ -209,8 +209,8 @@ var parameters = map[string]object{
 		"schema":      object{"type": "boolean"},
 	},
 	"lastMs": {
-		"description": "Select only the most recently changed messages. If instance `a` made the newest change to " +
-			"any message, `lastMs=1000` selects the messages that `a` changed in the second up to that change",
+		"description": "Select only the most recently changed messages. Suppose that instance `a` made the newest " +
+			"change. Then `lastMs=1000` selects that message, and those that `a` changed up to a second earlier",
 		"schema": object{"type": "integer", "minimum": 1},
 	},
 }
