@@ -324,11 +324,11 @@ const handoversLegend = "\nIf the master's machine dies, the service pauses for 
 	"seconds. If the service fails later, it cannot move back to a drained machine until you run `resume`.\n" +
 	"- \"Down\" means that the service runs nowhere until the successor is able to run it. To avoid that outage, run " +
 	"`drain` before you stop an instance. If the service is down because the successor's cache is minutes behind, " +
-	"start the former master again, which soon runs the service.\n" +
+	"start the former master again. That instance soon runs the service.\n" +
 	"- A *silent* successor sends heartbeats, but cannot reach the master's cache.\n" +
+	"- A handover normally waits for the running jobs of systemd timers. The table calls this the wait for jobs.\n" +
 	"- In the last column, the master is [not ready](problems.md#why-an-instance-is-not-ready) because it has lost " +
-	"its floating address. Such a master moves the service without waiting for running jobs that systemd timers have " +
-	"started.\n"
+	"its floating address. Such a master skips the wait for jobs.\n"
 
 func TestReferenceOfHandovers(t *testing.T) {
 	headings := []string{"the successor is"}
