@@ -18,9 +18,9 @@ order in one effect, and ships it in another. The handler answers an ordinary er
 ''Internal'', and a permanent error with 404 or ''NotFound''.
 
 The column "outcome" shows how often the order is charged and shipped, and the [stage](deliver.md#stages) in which the
-message ends. The other columns list the answers that the caller or broker receives, or the folders to which the file
-moves. ''poison'' means that the message is copied to Watermill's ''PoisonTopic''. Each failed message from a broker or
-folder is logged.
+message ends. The other columns list the answers that the caller or broker receives. The column "folder" lists the
+folders to which the file moves. ''poison'' means that the message is copied to Watermill's ''PoisonTopic''. Each failed
+message from a broker or folder is logged.
 
 With Kafka and Watermill, ''status'' warns if a message has the id of a completed message, but different
 content. Only the process that has handled the first message can compare the two, so there is no warning after a
