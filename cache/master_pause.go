@@ -25,7 +25,11 @@ func (f *follower) pauseIfLate(n uint64, now time.Duration) {
 
 	c := f.cache
 	f.pausedUntil = 0
-	if n <= c.commitPoint && c.mayCommitByQuorumAlone() && !c.waitsForAllSlaves() {
+
+	// It is not enough that the record is committed. A master that needs no further vote commits it when all slaves
+	// have received it, and then all of them would pause.
+	othersSuffice := n <= c.commitPoint && n <= c.lastRecordByQuorumAlone(c.minAcked())
+	if othersSuffice && !c.waitsForAllSlaves() {
 		f.pausedUntil = now + sparePause
 	}
 }

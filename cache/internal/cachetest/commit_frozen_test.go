@@ -4,6 +4,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache"
 )
 
 // A put waits until the frozen slave is dropped. Meanwhile messages and runs commit without waiting for any timer.
@@ -72,6 +74,21 @@ func TestSlaveThatNoCommitNeedsGetsRecordsAfterAPause(t *testing.T) {
 			t.Errorf("Flush takes %v during a pause, with the error %v", time.Since(began), err)
 		}
 
+		// A handover waits in this way for its successor.
+		beginPause()
+		began = time.Now()
+		err := m.master.cache.Acked(t.Context(), slow.cache.Instance(), m.master.cache.Pos().N)
+		if err != nil || time.Since(began) > 2*slowSync {
+			t.Errorf("Acked takes %v during a pause, with the error %v", time.Since(began), err)
+		}
+
+		beginPause()
+		m.timeCommit(held, 256<<10)
+		time.Sleep(2 * slowSync)
+		if lag := m.master.cache.Pos().N - slow.cache.Pos().N; lag > 0 {
+			t.Errorf("the slow slave lacks %d records after a large value, want none", lag)
+		}
+
 		beginPause()
 		m.fabric.Stall(quick.name)
 		defer m.fabric.Wake(quick.name)
@@ -82,4 +99,33 @@ func TestSlaveThatNoCommitNeedsGetsRecordsAfterAPause(t *testing.T) {
 			t.Errorf("the second commit without the quick slave takes %v, want %v", took, slowSync)
 		}
 	})
+}
+
+// These masters commit once all slaves have received a record. So each slave stores it after the commit, although the
+// commit has needed that slave.
+func TestSlavesDoNotAllPauseIfTheMasterNeedsNoVoteOfTheirs(t *testing.T) {
+	const (
+		held     = 1                    // a way of timeCommit
+		slowSync = 4 * time.Millisecond // A slave with such a disk acknowledges the receipt first.
+	)
+
+	for name, voters := range map[string]cache.Voters{
+		"the master is forced":        {Quorum: 4, Own: 1, Forced: true},
+		"the master has enough votes": {Quorum: 3, Own: 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withQuietCluster(t, Link{}, slowSync, func(t *testing.T, m *commitModel) {
+				m.master.volume.set(0, false)
+				voters.Seq = m.seq + 1
+				m.master.cache.SetVoters(voters)
+
+				for range 10 {
+					time.Sleep(slowSync + time.Millisecond)
+					if took := m.timeCommit(held, 10); took > slowSync {
+						t.Errorf("a commit takes %v, want at most %v", took, slowSync)
+					}
+				}
+			})
+		})
+	}
 }
