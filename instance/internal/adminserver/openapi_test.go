@@ -193,8 +193,9 @@ var parameters = map[string]object{
 		"schema": object{"type": "integer", "minimum": 1, "maximum": admin.MaxMessages, "default": defaultPage},
 	},
 	"id": {
-		"description": "Pass the id of a message, or the key of a run", "required": true,
-		"schema": object{"type": "string"},
+		"description": "Pass the id of a message or a run, or a run's cache key, `flow/WORKFLOW/ID`",
+		"required":    true,
+		"schema":      object{"type": "string"},
 	},
 	"idEncoding": {
 		"description": "Set this if the parameter `id` is encoded in base64",
