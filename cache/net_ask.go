@@ -18,14 +18,18 @@ import (
 // with the result of its Config.Answer callback. The replies arrive in any order, and the channel is closed after the
 // last one.
 func (c *Cache) Ask(ctx context.Context, q cachetypes.Question) <-chan cachetypes.Answer {
-	members := c.gossip.Members()
-	answers := make(chan cachetypes.Answer, len(members))
-	var asked sync.WaitGroup
+	// For some seconds after a restart, gossip lists both processes of an instance, at one address.
+	addrs := map[netip.AddrPort]bool{}
+	for _, m := range c.gossip.Members() {
+		addrs[m.Addr] = true
+	}
 
-	for _, m := range members {
+	answers := make(chan cachetypes.Answer, len(addrs))
+	var asked sync.WaitGroup
+	for addr := range addrs {
 		asked.Go(func() {
-			if answer, err := c.AskAt(ctx, m.Addr, q); err == nil {
-				answers <- cachetypes.Answer{From: m.Addr, Body: answer}
+			if answer, err := c.AskAt(ctx, addr, q); err == nil {
+				answers <- cachetypes.Answer{From: addr, Body: answer}
 			}
 		})
 	}

@@ -52,6 +52,42 @@ func TestAskSkipsPeersThatSendNoAnswer(t *testing.T) {
 	})
 }
 
+// For some seconds after a restart, gossip lists the earlier process too, at the same address.
+func TestRestartedPeerIsAskedAndComparedOnce(t *testing.T) {
+	gossipBubble(t, func(t *testing.T, n *gossipNet) {
+		configure := func(cfg *Config) {
+			cfg.Name = "b"
+			cfg.Peers = []string{"10.0.0.1:7000"}
+			cfg.Answer = func(netip.AddrPort, cachetypes.Question) []byte { return nil }
+		}
+		a := gossipStart(t, n.host(1), 1, nil)
+		defer a.stop()
+		master := &instance{Cache: a.Cache, t: t}
+		master.promote(1)
+
+		earlier := gossipStart(t, n.host(2), 2, configure)
+		passTime(2 * time.Second)
+		earlier.die()
+		restarted := gossipStart(t, n.host(2), 3, configure)
+		defer restarted.stop()
+		passTime(500 * time.Millisecond)
+		a.wantSees(2, 3)
+
+		answers := 0
+		for range a.Ask(t.Context(), cachetypes.Question{}) {
+			answers++
+		}
+		if answers != 1 {
+			t.Errorf("Ask has %d answers, want 1", answers)
+		}
+
+		peers := master.compare().Copies[1:]
+		if len(peers) != 1 || peers[0].ID != restarted.cfg.Instance.String() {
+			t.Errorf("the peers' copies are %+v, want only that of the restarted one", peers)
+		}
+	})
+}
+
 // startAskingPair starts two caches that do not gossip with each other. The second one answers with the argument of a
 // question, and does so too late if the subject is "slow".
 func startAskingPair(t *testing.T, n *gossipNet, keys ...[32]byte) (asker, peer *gossipNode) {
