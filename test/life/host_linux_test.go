@@ -44,6 +44,7 @@ type host struct {
 	container    bool // it has no network card of its own, and no init system
 	renamed      bool // its state directory may have begun under another name
 	joined       bool // init or join has written its files
+	isClone      bool // it has the files of another machine, so its next join gets no token
 	program      string
 	nextProgram  string           // replaces program at the next start
 	installed    string           // the program that is on the disk of machine

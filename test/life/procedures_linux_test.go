@@ -531,6 +531,7 @@ func (h *host) copyFrom(original *host) {
 func (l *life) clone(h *host) {
 	next := l.newHost()
 	next.copyFrom(h)
+	next.confirmClone()
 	l.replace(h, (*life).person, next)
 }
 
@@ -549,6 +550,7 @@ func (l *life) cloneWithName(*host) {
 	l.waiting = later
 	l.stop(next)
 	l.rename(next)
+	next.confirmClone()
 	l.start(next)
 	l.person(next)
 	l.retire(h)

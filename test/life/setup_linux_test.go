@@ -80,7 +80,16 @@ func (h *host) setUpCommand(subcommand string, args ...string) *exec.Cmd {
 	return cmd
 }
 
+// confirmClone lets the host run join without a token before its next start, as docs/machines.md says. Otherwise an
+// instance that init or join has set up refuses to start on a machine with another name and other MAC addresses.
+func (h *host) confirmClone() {
+	h.joined = false
+	h.joining = nil
+	h.isClone = true
+}
+
 func (h *host) finishSetUp() {
+	h.isClone = false
 	if h.joined = true; h.machine != nil {
 		h.shell("systemctl disable --no-reload interlok-ha") // the test decides whether it starts after a boot
 	}
@@ -117,7 +126,9 @@ func (l *life) join(h *host) bool {
 	case p == nil:
 		l.note("%s joins", h.name)
 		cmd := h.setUpCommand("join", fmt.Sprint("--witness=", h.witness))
-		cmd.Stdin = strings.NewReader(l.token)
+		if !h.isClone {
+			cmd.Stdin = strings.NewReader(l.token)
+		}
 		h.joining = h.start(cmd)
 	case !p.ended():
 	case p.ProcessState.Success():
