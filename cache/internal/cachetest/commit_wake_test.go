@@ -204,3 +204,22 @@ func TestCallbackEndsWithoutACommit(t *testing.T) {
 		})
 	}
 }
+
+// A put needs the disks of a quorum. Of the other slave it needs only the receipt.
+func TestLargePutDoesNotWaitForTheSlowestDisk(t *testing.T) {
+	const (
+		put       = 0 // a way of timeCommit
+		quickSync = 100 * time.Microsecond
+		slowSync  = 2 * time.Millisecond
+	)
+
+	withQuietCluster(t, Link{}, quickSync, func(t *testing.T, m *commitModel) {
+		m.members[2].volume.set(slowSync, false)
+		for range 3 {
+			if took := m.timeCommit(put, 3000); took >= slowSync {
+				t.Errorf("the put takes %v, want less than the slowest sync, %v", took, slowSync)
+			}
+			time.Sleep(2 * slowSync)
+		}
+	})
+}
