@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/profile"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/message/meter"
@@ -17,9 +18,8 @@ const profileExchangeTimeout = time.Second
 // openProfile loads this instance's copy of the profile.
 func (n *Node) openProfile() error {
 	n.profile = profile.Open(profile.Config{
-		Dir:     filepath.Join(n.settings.StateDir, "profile"),
-		Peers:   n.cache,
-		Members: func() int { return n.cache.Status().Members },
+		Dir:   filepath.Join(n.settings.StateDir, "profile"),
+		Peers: n.cache,
 		Running: func(visit meter.Visitor) {
 			n.ledger.VisitRunning(visit)
 			n.runs.VisitRunning(visit)
@@ -27,6 +27,17 @@ func (n *Node) openProfile() error {
 		Log: n.cfg.Log,
 	})
 	return nil
+}
+
+// informProfile passes the peers that gossip finds or loses to the profile.
+func (n *Node) informProfile(e cache.Event) {
+	switch e.Type {
+	case cache.EventMember:
+		n.profile.NotePeer(e.Peer, e.Addr)
+	case cache.EventMemberGone:
+		n.profile.NotePeerGone(e.Peer)
+	default:
+	}
 }
 
 // passProfileOn gives the peers the last figures of an instance that exits. Its handover is over by then.

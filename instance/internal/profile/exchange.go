@@ -14,14 +14,12 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/meter"
 )
 
-// An instance fetches the pages that it lacks at three occasions: when a peer announces a change, when the number of
-// peers changes, and before a report. So an idle cluster exchanges nothing. PROTOCOL.md §6.12 has the requests.
+// An instance fetches the pages that it lacks at three occasions: when a peer announces a change, when a peer
+// appears, and before a report. So an idle cluster exchanges nothing. PROTOCOL.md §6.12 has the requests.
 
 const (
 	// fetchTimeout limits the time for fetching pages in the background.
 	fetchTimeout = 30 * time.Second
-	// memberCheck is how often an instance looks whether the number of its peers has changed.
-	memberCheck = time.Second
 	// maxListed limits the pages in an index, which has to fit into one answer.
 	maxListed = 8000
 	// withOpenRuns is the argument that requests the field Open of an index.
@@ -70,9 +68,7 @@ func (p *Profile) Answer(from netip.AddrPort, q cachetypes.Question) []byte {
 	case peerinfo.ProfileChanged:
 		ctx, cancel := context.WithTimeout(context.Background(), period)
 		defer cancel()
-		if b, err := p.cfg.Peers.AskAt(ctx, from, cachetypes.Question{Subject: peerinfo.ProfileIndex}); err == nil {
-			p.fetchListed(ctx, cachetypes.Answer{From: from, Body: b})
-		}
+		p.catchUpWith(ctx, from)
 	}
 	return nil
 }
@@ -127,22 +123,9 @@ func (p *Profile) PassOn(ctx context.Context) {
 	}
 }
 
-// catchUpWithNewPeers fetches the pages of all peers whenever their number changes, until ctx ends.
-func (p *Profile) catchUpWithNewPeers(ctx context.Context) {
-	known := 1
-	for awaitMultiple(ctx, memberCheck) {
-		if members := p.cfg.Members(); members != known {
-			known = members
-			limited, cancel := context.WithTimeout(ctx, fetchTimeout)
-			p.catchUp(limited, "")
-			cancel()
-		}
-	}
-}
-
 // catchUp fetches the pages that any peer has and this instance lacks. It returns the indexes of the peers.
-func (p *Profile) catchUp(ctx context.Context, argument string) (all []index) {
-	q := cachetypes.Question{Subject: peerinfo.ProfileIndex, Argument: argument}
+func (p *Profile) catchUp(ctx context.Context) (all []index) {
+	q := cachetypes.Question{Subject: peerinfo.ProfileIndex, Argument: withOpenRuns}
 	for answer := range p.cfg.Peers.Ask(ctx, q) {
 		all = append(all, p.fetchListed(ctx, answer))
 	}

@@ -128,3 +128,31 @@ func TestSlaveShowsWhatIsOpenOnTheMaster(t *testing.T) {
 		}
 	})
 }
+
+func TestRestartCostsTwoQuestionsForEachPeer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const peers = 9
+		n := newNetwork(t)
+		for port := range uint16(peers) {
+			n.start(2+port, t.TempDir())
+		}
+		a := n.start(1, t.TempDir())
+		synctest.Sleep(2 * memberCheck)
+
+		n.questions.Store(0)
+		a.stop()
+		synctest.Sleep(2 * memberCheck)
+		a = n.start(1, t.TempDir())
+		synctest.Sleep(2 * memberCheck)
+
+		// Gossip also reports a known peer whenever its role changes.
+		for _, peer := range a.peers() {
+			a.NotePeer(peer.id(), peer.addr)
+		}
+		synctest.Sleep(2 * memberCheck)
+
+		if got := n.questions.Load(); got != 2*peers {
+			t.Errorf("the restart costs %d questions, want %d", got, 2*peers)
+		}
+	})
+}

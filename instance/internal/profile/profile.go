@@ -10,11 +10,13 @@ package profile
 
 import (
 	"context"
+	"net/netip"
 	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
 
+	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/message/meter"
 )
 
@@ -26,8 +28,6 @@ type Config struct {
 	// Dir is the folder for the pages. It is created with the first one.
 	Dir   string
 	Peers Peers
-	// Members returns how many instances Peers can reach now.
-	Members func() int
 	// Running visits the workflows and steps that are in progress on this instance.
 	Running func(meter.Visitor)
 	Log     zerolog.Logger
@@ -36,6 +36,7 @@ type Config struct {
 // Profile is this instance's copy of the cluster's profile. It implements [meter.Counter].
 type Profile struct {
 	counter
+	roster
 	cfg   Config
 	store *store
 
@@ -54,6 +55,10 @@ type Profile struct {
 // Open loads the stored pages. It skips those that it cannot read, because a peer may have them.
 func Open(cfg Config) *Profile {
 	return &Profile{
+		roster: roster{
+			present: map[cachetypes.InstanceID]bool{},
+			unasked: map[cachetypes.InstanceID]netip.AddrPort{},
+		},
 		cfg:         cfg,
 		store:       openStore(cfg.Dir, cfg.Log),
 		fetching:    make(chan struct{}, 1),

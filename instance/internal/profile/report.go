@@ -14,7 +14,7 @@ import (
 // Report returns the figures of all instances from a time on. It first fetches what the peers have counted, as long as
 // ctx permits. The caller adds the master and the terms.
 func (p *Profile) Report(ctx context.Context, since time.Time) admin.Profile {
-	indexes := p.catchUp(ctx, withOpenRuns)
+	indexes := p.catchUp(ctx)
 
 	// UPGRADE(0.14.0): A master of that release has no pages, so its own figures are all that says what runs now.
 	for _, peer := range indexes {

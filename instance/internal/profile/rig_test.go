@@ -41,8 +41,7 @@ func newNetwork(t *testing.T) *network { return &network{t: t, members: map[neti
 // start runs a process with the given folder.
 func (n *network) start(port uint16, dir string) *member {
 	m := &member{network: n, addr: netip.AddrPortFrom(netip.IPv6Loopback(), port)}
-	members := func() int { return len(m.peers()) + 1 }
-	m.Profile = Open(Config{Dir: dir, Peers: m, Members: members, Running: func(meter.Visitor) {}})
+	m.Profile = Open(Config{Dir: dir, Peers: m, Running: func(meter.Visitor) {}})
 
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -61,6 +60,10 @@ func (n *network) start(port uint16, dir string) *member {
 func (m *member) connect() {
 	m.network.mu.Lock()
 	defer m.network.mu.Unlock()
+	for _, other := range m.network.members {
+		other.NotePeer(m.id(), m.addr)
+		m.NotePeer(other.id(), other.addr)
+	}
 	m.network.members[m.addr] = m
 }
 
@@ -68,7 +71,13 @@ func (m *member) disconnect() {
 	m.network.mu.Lock()
 	defer m.network.mu.Unlock()
 	delete(m.network.members, m.addr)
+	for _, other := range m.network.members {
+		other.NotePeerGone(m.id())
+		m.NotePeerGone(other.id())
+	}
 }
+
+func (m *member) id() cachetypes.InstanceID { return cachetypes.InstanceID{byte(m.addr.Port())} }
 
 // peers returns the other members, or none if this one is disconnected.
 func (m *member) peers() map[netip.AddrPort]*member {
