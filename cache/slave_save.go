@@ -15,12 +15,12 @@ const (
 	quickSync = 3 * time.Millisecond
 	// reliefDelay is how long the receiver's save may take before another goroutine takes over the stream.
 	reliefDelay = 10 * time.Millisecond
-	// maxSavedFrameBytes limits the frames that the receiver saves. It acknowledges a larger one before the sync, so
-	// that the puts in it need not wait for the disks of all slaves.
+	// maxSavedFrameBytes limits the frames that the receiver saves together. It acknowledges more before the sync, so
+	// that the puts in them need not wait for the disks of all slaves.
 	maxSavedFrameBytes = 2 << 10
 )
 
-// mayReceiverSave reports whether the receiving goroutine should save the records of a frame of this size. The
+// mayReceiverSave reports whether the receiving goroutine should save the records of frames of this size. The
 // caller holds the mutex.
 func (c *slave) mayReceiverSave(frameBytes int) bool {
 	if frameBytes > maxSavedFrameBytes || !c.cfg.votesFromDisk() || !c.hasCaughtUp() {
