@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -85,4 +86,34 @@ func TestProfileOutlivesItsMasterAndARestart(t *testing.T) {
 	c.running(b)
 	expect(t, "the API of b", b.Ready())
 	wantProfile(b, both)
+}
+
+// The master has announced its figures before the new instance starts, and nobody requests a report.
+func TestNewInstanceFetchesTheProfileByItself(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	const calm = "failover.retries=20" // a lease that a busy machine keeps
+
+	done := make(chan struct{}, 1)
+	a := c.node("a", deliverOrders(20, done), calm)
+	c.running(a)
+	expect(t, "the orders on a", done)
+
+	// An announcement would reach b too, so b starts only when a has stored its figures, as it does at an announcement.
+	await := func(what string, isDone func() bool) {
+		t.Helper()
+		for end := time.Now().Add(patience); !isDone(); time.Sleep(10 * time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatalf("waited in vain until %s", what)
+			}
+		}
+	}
+	await("a has stored its figures", func() bool {
+		pages, _ := filepath.Glob(filepath.Join(a.settings.StateDir, "profile", "*")) // The pattern is valid.
+		return len(pages) > 0
+	})
+
+	b := c.node("b", idle, calm)
+	c.running(b)
+	await("b has the figures of a", func() bool { return len(b.profile.OwnReport(time.Time{}).Steps) > 0 })
 }

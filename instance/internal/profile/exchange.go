@@ -127,23 +127,25 @@ func (p *Profile) PassOn(ctx context.Context) {
 func (p *Profile) catchUp(ctx context.Context) (all []index) {
 	q := cachetypes.Question{Subject: peerinfo.ProfileIndex, Argument: withOpenRuns}
 	for answer := range p.cfg.Peers.Ask(ctx, q) {
-		all = append(all, p.fetchListed(ctx, answer))
+		listed, _ := p.fetchListed(ctx, answer)
+		all = append(all, listed)
 	}
 	return all
 }
 
-// fetchListed fetches the pages that a peer's index lists and this instance lacks. It returns that index.
-func (p *Profile) fetchListed(ctx context.Context, answer cachetypes.Answer) (listed index) {
+// fetchListed fetches the pages that a peer's index lists and this instance lacks. It returns that index, and whether
+// the peer has answered each request for a page.
+func (p *Profile) fetchListed(ctx context.Context, answer cachetypes.Answer) (listed index, hasAnswered bool) {
 	if json.Unmarshal(answer.Body, &listed) != nil {
-		return index{}
+		return index{}, true
 	}
 
 	for _, h := range listed.Pages {
 		if p.store.lacks(h) && !p.fetchPage(ctx, answer.From, h) {
-			break
+			return listed, false
 		}
 	}
-	return listed
+	return listed, true
 }
 
 // fetchPage fetches one page, unless it has arrived meanwhile. It returns false if the peer has not answered.

@@ -156,3 +156,21 @@ func TestRestartCostsTwoQuestionsForEachPeer(t *testing.T) {
 		}
 	})
 }
+
+func TestNewPeerIsAskedUntilItAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(t)
+		a := n.start(1, t.TempDir())
+		a.deliver(5)
+		synctest.Sleep(2 * period)
+
+		n.isDown.Store(true)
+		b := n.start(2, t.TempDir())
+		synctest.Sleep(3 * memberCheck)
+		b.wantRuns(0)
+
+		n.isDown.Store(false)
+		synctest.Sleep(2 * memberCheck)
+		b.wantRuns(5)
+	})
+}

@@ -2,6 +2,7 @@ package profile
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 	"sync"
 	"time"
@@ -43,36 +44,45 @@ func (r *roster) NotePeerGone(id cachetypes.InstanceID) {
 	delete(r.unasked, id)
 }
 
-// takeUnasked returns the addresses of the peers that have appeared since the previous call.
-func (r *roster) takeUnasked() (addrs []netip.AddrPort) {
+// newcomers returns the peers whose pages this instance has not fetched since they appeared.
+func (r *roster) newcomers() map[cachetypes.InstanceID]netip.AddrPort {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-
-	for _, at := range r.unasked {
-		addrs = append(addrs, at)
-	}
-	clear(r.unasked)
-	return addrs
+	return maps.Clone(r.unasked)
 }
 
-// catchUpWithNewPeers fetches the pages of each peer that appears, until ctx ends.
+// noteFetched notes that this instance has the pages of a newcomer.
+func (r *roster) noteFetched(id cachetypes.InstanceID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.unasked, id)
+}
+
+// catchUpWithNewPeers fetches the pages of each peer that appears, until ctx ends. It repeats a fetch that fails.
 func (p *Profile) catchUpWithNewPeers(ctx context.Context) {
 	for awaitMultiple(ctx, memberCheck) {
 		var asked sync.WaitGroup
-		for _, at := range p.takeUnasked() {
+		for id, at := range p.newcomers() {
 			asked.Go(func() {
 				limited, cancel := context.WithTimeout(ctx, fetchTimeout)
 				defer cancel()
-				p.catchUpWith(limited, at)
+				if p.catchUpWith(limited, at) {
+					p.noteFetched(id)
+				}
 			})
 		}
 		asked.Wait()
 	}
 }
 
-// catchUpWith fetches the pages that one peer has and this instance lacks.
-func (p *Profile) catchUpWith(ctx context.Context, at netip.AddrPort) {
-	if b, err := p.cfg.Peers.AskAt(ctx, at, cachetypes.Question{Subject: peerinfo.ProfileIndex}); err == nil {
-		p.fetchListed(ctx, cachetypes.Answer{From: at, Body: b})
+// catchUpWith fetches the pages that one peer has and this instance lacks. It reports whether the peer has answered
+// each request.
+func (p *Profile) catchUpWith(ctx context.Context, at netip.AddrPort) bool {
+	b, err := p.cfg.Peers.AskAt(ctx, at, cachetypes.Question{Subject: peerinfo.ProfileIndex})
+	if err != nil {
+		return false
 	}
+
+	_, hasAnswered := p.fetchListed(ctx, cachetypes.Answer{From: at, Body: b})
+	return hasAnswered
 }

@@ -5,7 +5,7 @@
 // So copies are merged by taking the newer version of each page, nothing is counted twice, and no vote is needed.
 //
 // Start reading at [Profile.Run]. counter.go counts, page.go and figures.go have the bytes, store.go keeps the pages,
-// exchange.go passes them between instances, and report.go sums them.
+// exchange.go and newcomers.go pass them between instances, and report.go sums them.
 package profile
 
 import (

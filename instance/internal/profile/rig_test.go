@@ -23,6 +23,7 @@ var (
 type network struct {
 	t         *testing.T
 	questions atomic.Int32
+	isDown    atomic.Bool // questions fail, although gossip has not noticed that
 
 	mu      sync.Mutex // guards members
 	members map[netip.AddrPort]*member
@@ -95,7 +96,7 @@ func (m *member) peers() map[netip.AddrPort]*member {
 
 func (m *member) AskAt(_ context.Context, at netip.AddrPort, q cachetypes.Question) ([]byte, error) {
 	m.network.questions.Add(1)
-	if peer := m.peers()[at]; peer != nil {
+	if peer := m.peers()[at]; peer != nil && !m.network.isDown.Load() {
 		return peer.Answer(m.addr, q), nil
 	}
 	return nil, errors.New("no route")
