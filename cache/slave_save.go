@@ -15,13 +15,13 @@ const (
 	quickSync = 3 * time.Millisecond
 	// reliefDelay is how long the receiver's save may take before another goroutine takes over the stream.
 	reliefDelay = 10 * time.Millisecond
-	// maxSavedFrameBytes limits the frames that the receiver saves together. It acknowledges more before the sync, so
-	// that the puts in them need not wait for the disks of all slaves.
+	// maxSavedFrameBytes is the most that the receiver saves itself. If more has arrived at once, the receiver sends
+	// an ack before the sync, so that the puts in those frames need not wait for the disks of all slaves.
 	maxSavedFrameBytes = 2 << 10
 )
 
-// mayReceiverSave reports whether the receiving goroutine should save the records of frames of this size. The
-// caller holds the mutex.
+// mayReceiverSave reports whether the receiving goroutine should save the new records. frameBytes is the total size of
+// the frames that have brought them. The caller holds the mutex.
 func (c *slave) mayReceiverSave(frameBytes int) bool {
 	if frameBytes > maxSavedFrameBytes || !c.cfg.votesFromDisk() || !c.hasCaughtUp() {
 		return false

@@ -29,7 +29,7 @@ func (n *Node) openProfile() error {
 	return nil
 }
 
-// informProfile passes the peers that gossip finds or loses to the profile.
+// informProfile notifies the profile when gossip has found or lost a peer. It ignores other events.
 func (n *Node) informProfile(e cache.Event) {
 	switch e.Type {
 	case cache.EventMember:

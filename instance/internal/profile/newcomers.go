@@ -11,20 +11,22 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 )
 
-// A peer that starts, or returns after a split, may have pages that this instance lacks. Only that peer is asked. If
-// each instance asked all others, one restart would cost a number of connections that grows with the cluster's square.
+// A peer that starts, or returns after a split, may have pages that this instance lacks. This instance then requests
+// the pages of that peer only. If every instance requested those of all others, one restart among 50 instances would
+// open about 2,500 connections.
 
-// memberCheck is how often an instance asks the peers that have appeared.
+// memberCheck is how often an instance requests the pages of the peers that have appeared.
 const memberCheck = time.Second
 
-// roster has the peers that gossip knows.
+// roster lists the peers that gossip has found, and those among them whose pages are still to be fetched.
 type roster struct {
 	mu      sync.Mutex // guards the maps
 	present map[cachetypes.InstanceID]bool
 	unasked map[cachetypes.InstanceID]netip.AddrPort
 }
 
-// NotePeer notes that gossip knows a peer. It may be called repeatedly, and does not block.
+// NotePeer adds a peer that gossip has found, so that its pages are fetched. Gossip reports a peer again whenever its
+// role changes, and such a call does nothing. NotePeer does not block.
 func (r *roster) NotePeer(id cachetypes.InstanceID, at netip.AddrPort) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -35,7 +37,7 @@ func (r *roster) NotePeer(id cachetypes.InstanceID, at netip.AddrPort) {
 	}
 }
 
-// NotePeerGone notes that gossip has lost a peer.
+// NotePeerGone removes a peer that gossip has lost, so that its pages are fetched again if it returns.
 func (r *roster) NotePeerGone(id cachetypes.InstanceID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
