@@ -69,12 +69,9 @@ func TestProfileOutlivesItsMasterAndARestart(t *testing.T) {
 
 	b := c.node("b", deliverOrders(30, done), calm)
 	stopB := c.running(b)
-	isFollowing := func() bool { return b.cache.Status().Members == 2 && b.cache.Status().Following.InStep }
-	for end := time.Now().Add(patience); !isFollowing(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("b does not follow a")
-		}
-	}
+	pollUntil(t, "b follows a", func() bool {
+		return b.cache.Status().Members == 2 && b.cache.Status().Following.InStep
+	})
 
 	stopA()
 	expect(t, "the orders on b", done)
@@ -99,21 +96,23 @@ func TestNewInstanceFetchesTheProfileByItself(t *testing.T) {
 	c.running(a)
 	expect(t, "the orders on a", done)
 
-	// An announcement would reach b too, so b starts only when a has stored its figures, as it does at an announcement.
-	await := func(what string, isDone func() bool) {
-		t.Helper()
-		for end := time.Now().Add(patience); !isDone(); time.Sleep(10 * time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatalf("waited in vain until %s", what)
-			}
-		}
-	}
-	await("a has stored its figures", func() bool {
+	// An announcement would bring b the figures too, so b starts after it. a stores its figures when it announces them.
+	pollUntil(t, "a has stored its figures", func() bool {
 		pages, _ := filepath.Glob(filepath.Join(a.settings.StateDir, "profile", "*")) // The pattern is valid.
 		return len(pages) > 0
 	})
 
 	b := c.node("b", idle, calm)
 	c.running(b)
-	await("b has the figures of a", func() bool { return len(b.profile.OwnReport(time.Time{}).Steps) > 0 })
+	pollUntil(t, "b has the figures of a", func() bool { return len(b.profile.OwnReport(time.Time{}).Steps) > 0 })
+}
+
+// pollUntil waits for a condition for which there is no notification.
+func pollUntil(t *testing.T, what string, isMet func() bool) {
+	t.Helper()
+	for end := time.Now().Add(patience); !isMet(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("waited in vain until %s", what)
+		}
+	}
 }
