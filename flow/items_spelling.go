@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/interlok-ha/interlok-ha/internal/workflow/describe"
+	"github.com/interlok-ha/interlok-ha/internal/message/describe"
 )
 
 // JSON has two spellings for each of these characters. An instance escapes them in the stored values that it sends to

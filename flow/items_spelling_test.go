@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/workflow/describe"
+	"github.com/interlok-ha/interlok-ha/internal/message/describe"
 )
 
 // Each Map over the output of json.Marshal pays for this digest, also if it is never replayed.

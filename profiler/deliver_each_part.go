@@ -7,8 +7,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/message/failure"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/failure"
 )
 
 // partTry is one try of a part of Each. The part's effect and the effects inside it refer to it.

@@ -11,7 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/storedjson"
+	"github.com/interlok-ha/interlok-ha/internal/message/storedjson"
 )
 
 // A new release of the program may change the type of a result that is already stored. An HTTP handler reduces the

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/interlok-ha/interlok-ha/internal/workflow/failure"
+	"github.com/interlok-ha/interlok-ha/internal/message/failure"
 )
 
 // This file keeps the permanent error of one message or effect from ending another.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/interlok-ha/interlok-ha/internal/workflow/storedjson"
+	"github.com/interlok-ha/interlok-ha/internal/message/storedjson"
 )
 
 // This file makes sure that JSON never changes the result of an effect without an error.

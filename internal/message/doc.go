@@ -12,6 +12,9 @@
 //	notices   keeps what programs report only for the status, such as a broker that they cannot read.
 //	meter     has what the ledger and the engine of workflows report to the profile.
 //
+// Three more packages serve effects and the steps of durable workflows alike. storedjson turns a result into JSON that
+// reads back the same, describe gives values and errors a text, and failure has the kinds of errors that are stored.
+//
 // Package mirror connects the ledger with the cache, and has the public view of a message.
 //
 // # The record

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/interlok-ha/interlok-ha/internal/workflow/failure"
+	"github.com/interlok-ha/interlok-ha/internal/message/failure"
 )
 
 // Some clients return before they have sent anything, as the Produce of Kafka does. Our hook in such a client registers

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/workflow/failure"
+	"github.com/interlok-ha/interlok-ha/internal/message/failure"
 )
 
 func TestWaitForASendEndsWithTheContext(t *testing.T) {
