@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/election/schemes"
+	"github.com/interlok-ha/interlok-ha/internal/witness/schemes"
 )
 
 // A kind is the type of a setting, such as port or duration. Its set function parses a value and stores it in

@@ -15,10 +15,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/dbvote"
 	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
-	"github.com/interlok-ha/interlok-ha/internal/election/backoff"
-	"github.com/interlok-ha/interlok-ha/internal/election/schemes"
 	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/service/workload"
+	"github.com/interlok-ha/interlok-ha/internal/witness/backoff"
+	"github.com/interlok-ha/interlok-ha/internal/witness/schemes"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 

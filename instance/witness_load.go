@@ -5,7 +5,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/internal/election/backoff"
+	"github.com/interlok-ha/interlok-ha/internal/witness/backoff"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 

@@ -10,7 +10,7 @@ package witness
 import (
 	"context"
 
-	"github.com/interlok-ha/interlok-ha/internal/election/register"
+	"github.com/interlok-ha/interlok-ha/internal/witness/register"
 )
 
 // Store is a database that keeps one value, which all instances share. Read and Swap both return the state of

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/election/schemes"
+	"github.com/interlok-ha/interlok-ha/internal/witness/schemes"
 )
 
 // A Driver creates one cluster's Store from a database URL. It does not connect yet.

@@ -17,7 +17,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/interlok-ha/interlok-ha/internal/election/backoff"
+	"github.com/interlok-ha/interlok-ha/internal/witness/backoff"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"github.com/interlok-ha/interlok-ha/internal/election/backoff"
+	"github.com/interlok-ha/interlok-ha/internal/witness/backoff"
 	"github.com/interlok-ha/interlok-ha/witness/internal/dbconn"
 )
 

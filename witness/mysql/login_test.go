@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/internal/election/backoff"
-	"github.com/interlok-ha/interlok-ha/internal/election/schemes"
+	"github.com/interlok-ha/interlok-ha/internal/witness/backoff"
+	"github.com/interlok-ha/interlok-ha/internal/witness/schemes"
 )
 
 // refusingServer starts a server that speaks just enough of MySQL's protocol to negotiate TLS, and then refuses the

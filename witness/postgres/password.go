@@ -11,7 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/interlok-ha/interlok-ha/internal/election/schemes"
+	"github.com/interlok-ha/interlok-ha/internal/witness/schemes"
 )
 
 // errNoRootCertificate refuses a URL that asks for a verified server, but does not say who may sign its certificate.

@@ -3,7 +3,7 @@ package dbvote
 import (
 	"bytes"
 
-	"github.com/interlok-ha/interlok-ha/internal/election/register"
+	"github.com/interlok-ha/interlok-ha/internal/witness/register"
 )
 
 // A database forgets writes when an asynchronous replica takes over, or when a backup is restored. An instance notices

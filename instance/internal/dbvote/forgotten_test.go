@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/election/register"
+	"github.com/interlok-ha/interlok-ha/internal/witness/register"
 )
 
 func TestForgottenWritesAreNoticed(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
-	"github.com/interlok-ha/interlok-ha/internal/election/register"
+	"github.com/interlok-ha/interlok-ha/internal/witness/register"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 

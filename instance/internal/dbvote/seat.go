@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
-	"github.com/interlok-ha/interlok-ha/internal/election/register"
+	"github.com/interlok-ha/interlok-ha/internal/witness/register"
 )
 
 // seatOf returns the witness's entry in the list of voters. The entry contains a hash of the witness's id. A

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
-	"github.com/interlok-ha/interlok-ha/internal/election/register"
-	"github.com/interlok-ha/interlok-ha/internal/election/schemes"
+	"github.com/interlok-ha/interlok-ha/internal/witness/register"
+	"github.com/interlok-ha/interlok-ha/internal/witness/schemes"
 )
 
 var errNoAnswerYet = errors.New("the first requests to the database have not finished yet")

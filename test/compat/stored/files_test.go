@@ -19,9 +19,9 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/instance/testdata/dbvote"
 	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
-	"github.com/interlok-ha/interlok-ha/internal/election/register"
 	"github.com/interlok-ha/interlok-ha/internal/host/clone"
 	"github.com/interlok-ha/interlok-ha/internal/release"
+	"github.com/interlok-ha/interlok-ha/internal/witness/register"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/system"
 	"github.com/interlok-ha/interlok-ha/witness"

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/election/register"
+	"github.com/interlok-ha/interlok-ha/internal/witness/register"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 

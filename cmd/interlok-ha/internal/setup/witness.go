@@ -13,7 +13,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/instance"
 	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
-	"github.com/interlok-ha/interlok-ha/internal/election/register"
+	"github.com/interlok-ha/interlok-ha/internal/witness/register"
 )
 
 // This file has the checks about a witness database.

@@ -6,7 +6,7 @@ import (
 	"crypto/rand"
 
 	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
-	"github.com/interlok-ha/interlok-ha/internal/election/schemes"
+	"github.com/interlok-ha/interlok-ha/internal/witness/schemes"
 )
 
 // Init implements `interlok-ha witness init`: it initializes the database as a witness, and returns the
