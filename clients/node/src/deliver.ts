@@ -1,9 +1,9 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
-import { isPermanent, permanent, textOf } from "./errors.ts";
+import { describe, isPermanent, permanent, textOf } from "./errors.ts";
 import { type Answer, post, Refusal } from "./instance.ts";
 import { Permission } from "./permission.ts";
-import { throughJSON } from "./values.ts";
+import { contentOf, throughJSON } from "./values.ts";
 
 /** The id of a message or an effect. A number stands for its digits. */
 type Id = string | number;
@@ -12,11 +12,27 @@ type Id = string | number;
 type Stored<T> = T extends void ? null : T;
 
 /** What the function of an effect gets. */
-interface EffectContext {
+export interface EffectContext {
   /** The idempotency key, which is the same each time that the effect runs. Pass it to the receiver. */
   key: string;
   /** Aborted when the permission to run ends, as after the loss of mastership or a cancel. */
   signal: AbortSignal;
+}
+
+/** The function of an effect. */
+type EffectFunction<T> = (context: EffectContext) => T | PromiseLike<T>;
+
+/** What a handler gets. Both functions belong to its attempt, from wherever they are called. */
+export interface Message {
+  /**
+   * Calls a function that acts outside the program, unless it has succeeded for this message. In that case it returns
+   * the stored result, also on the next master. The result has to be plain data that JSON does not change.
+   *
+   * The option id distinguishes effects with one name, such as one for each item of an order.
+   */
+  effect: <T>(name: string, fn: EffectFunction<T>, options?: { id?: Id }) => Promise<Stored<T>>;
+  /** Attaches a label to the message, by which `interlok-ha messages ls --label` finds it. */
+  label: (name: string, value: Id) => void;
 }
 
 /** How a handler or an effect has ended. */
@@ -51,7 +67,10 @@ interface Attempt {
   closed?: Promise<void>;
 }
 
-/** The attempt to which the running code belongs, and the call of the effect around that code. */
+/**
+ * The handler and the call of an effect from which the running code was started. A pool or a limiter hands its
+ * callbacks the scope of another message, so a scope only shows nesting, and never selects the attempt of a call.
+ */
 const scopes = new AsyncLocalStorage<{ attempt: Attempt; inside?: number }>();
 
 /**
@@ -59,26 +78,21 @@ const scopes = new AsyncLocalStorage<{ attempt: Attempt; inside?: number }>();
  * for a repeated message. That is undefined if the cluster has no value for the message, which is done nevertheless.
  *
  * If the error is permanent ({@link isPermanent}), stop delivering the message. After any other error, deliver it
- * again. The handler then runs from its beginning, and each {@link effect} that has completed is skipped.
+ * again. The handler then runs from its beginning, and each effect that has completed is skipped.
  *
- * The content is plain data that has to be equal in each delivery, such as the body of a request. If the id was used
- * with other content, the error is permanent, and the first message stays as it is.
+ * A call inside another handler delivers a message of its own, whose outcome does not change the other message.
+ *
+ * The content is plain data or bytes, such as the body of a request, and has to be equal in each delivery. If the id
+ * was used with other content, the error is permanent, and the first message stays as it is.
  */
 export async function deliver<T>(
   workflow: string,
   id: Id,
-  handler: () => T | PromiseLike<T>,
+  handler: (message: Message) => T | PromiseLike<T>,
   ...given: [content?: unknown]
 ): Promise<T | undefined> {
-  const outer = scopes.getStore()?.attempt;
-  if (outer && !outer.closed) {
-    const error = new Error("a handler cannot call deliver; use an effect with an id, or a durable workflow");
-    noteFailure(outer, error);
-    throw error;
-  }
-
   // A request without a body has to differ from one with a body, so undefined is content too.
-  const content = given.length > 0 ? throughJSON(given[0] ?? null) : undefined;
+  const content = given.length > 0 ? contentOf(given[0] ?? null) : undefined;
 
   const name = randomUUID();
   const begun = await post("begin", { attempt: name, workflow, id: idText(id), content });
@@ -91,7 +105,7 @@ export async function deliver<T>(
 
   using permission = new Permission(name);
   const attempt: Attempt = { permission, lastCall: 0, running: new Map() };
-  const returned = await scopes.run({ attempt }, () => endingOf(handler, "failed"));
+  const returned = await scopes.run({ attempt }, () => endingOf(() => handler(messageOf(attempt)), "failed"));
 
   const closed = Promise.withResolvers<void>();
   attempt.closed = closed.promise;
@@ -125,24 +139,30 @@ function overrule(ending: Ending, failure: Error | undefined): Ending {
 /** Keeps the message and the effects around the running code from completing, as the instance does after a refusal. */
 function noteFailure(attempt: Attempt, error: Error): void {
   attempt.failure ??= error;
-  let outer = attempt.running.get(scopes.getStore()?.inside ?? 0);
+  let outer = attempt.running.get(enclosingCall(attempt) ?? 0);
   for (; outer; outer = attempt.running.get(outer.inside ?? 0)) {
     outer.failure ??= error;
   }
 }
 
-/**
- * Calls a function that acts outside the program, unless it has succeeded for this message. In that case it returns the
- * stored result, also on the next master. The result has to be plain data that JSON does not change.
- *
- * The option id distinguishes effects with one name, such as one for each item of an order.
- */
-export async function effect<T>(
-  name: string,
-  fn: (context: EffectContext) => T | PromiseLike<T>,
-  options: { id?: Id } = {},
-): Promise<Stored<T>> {
-  const { attempt, inside } = currentScope(`the effect "${name}"`);
+/** Returns the argument for the handler of an attempt. */
+function messageOf(attempt: Attempt): Message {
+  return {
+    effect: (name, fn, options) => callEffect(attempt, name, fn, options?.id),
+    label: (name, value) => {
+      attempt.labels = { ...attempt.labels, [name.toWellFormed()]: String(value).toWellFormed() };
+    },
+  };
+}
+
+/** Returns the number of the attempt's call whose function contains the running code, if there is one. */
+function enclosingCall(attempt: Attempt): number | undefined {
+  const scope = scopes.getStore();
+  return scope?.attempt === attempt ? scope.inside : undefined;
+}
+
+async function callEffect<T>(attempt: Attempt, name: string, fn: EffectFunction<T>, id?: Id): Promise<Stored<T>> {
+  const inside = enclosingCall(attempt);
   const call = ++attempt.lastCall;
   const isNested = attempt.running.has(inside ?? 0);
   if (attempt.failure && !isNested) {
@@ -161,7 +181,7 @@ export async function effect<T>(
   const ended = Promise.withResolvers<void>();
   attempt.running.set(call, { name, inside, ended: ended.promise });
   try {
-    const begun = await beginEffect(attempt, { call, name, id: idText(options?.id), inside });
+    const begun = await beginEffect(attempt, { call, name, id: idText(id), inside });
     if (begun.state !== "run") {
       return resultOf(begun, { outcome: "completed", value: begun.value }) as Stored<T>;
     }
@@ -187,7 +207,7 @@ async function beginEffect(attempt: Attempt, fields: object): Promise<Answer> {
   }
 }
 
-async function runEffect(attempt: Attempt, key: string, fn: (context: EffectContext) => unknown): Promise<Ending> {
+async function runEffect(attempt: Attempt, key: string, fn: EffectFunction<unknown>): Promise<Ending> {
   const controller = new AbortController();
   using _ = attempt.permission.watch(controller);
 
@@ -196,24 +216,10 @@ async function runEffect(attempt: Attempt, key: string, fn: (context: EffectCont
   return hasThrown && controller.signal.aborted ? { ...ending, outcome: "interrupted" } : ending;
 }
 
-/** Attaches a label to the message, by which `interlok-ha messages ls --label` finds it. */
-export function label(name: string, value: Id): void {
-  const { attempt } = currentScope(`the label "${name}"`);
-  attempt.labels = { ...attempt.labels, [name.toWellFormed()]: String(value).toWellFormed() };
-}
-
 function takeLabels(attempt: Attempt): Record<string, string> | undefined {
   const { labels } = attempt;
   attempt.labels = undefined;
   return labels;
-}
-
-function currentScope(what: string): { attempt: Attempt; inside?: number } {
-  const scope = scopes.getStore();
-  if (!scope) {
-    throw new Error(`${what} belongs to no message; call it inside the handler of deliver`);
-  }
-  return scope;
 }
 
 /** Converts a number to a text. The instance rejects anything else that is no text, such as a missing field. */
@@ -249,7 +255,7 @@ async function report(
   unstorable: Ending["outcome"],
 ): Promise<unknown> {
   const { outcome, value } = ending;
-  const error = outcome === "completed" ? undefined : textOf(ending.thrown);
+  const error = errorTextOf(ending);
 
   let answer: Answer;
   try {
@@ -261,6 +267,14 @@ async function report(
     throw thrown;
   }
   return resultOf(answer, ending);
+}
+
+/** Returns the text that is stored for an ending. Programs get that of a permanent error, and operators any other. */
+function errorTextOf({ outcome, thrown }: Ending): string | undefined {
+  if (outcome === "completed") {
+    return undefined;
+  }
+  return outcome === "permanent" ? textOf(thrown) : describe(thrown);
 }
 
 /** Sends a request of the attempt, and notes its failure. The instance may not have received it. */

@@ -1,11 +1,12 @@
 // These tests need a master, whose socket is in INTERLOK_HA_SOCKET. The Go package test/languages starts one.
 import assert from "node:assert/strict";
+import { AsyncResource } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { request } from "node:http";
 import { test } from "node:test";
 import { setImmediate as yieldToIO } from "node:timers/promises";
-import { deliver, effect, isPermanent, label, permanent } from "../src/index.ts";
+import { deliver, isPermanent, type Message, permanent } from "../src/index.ts";
 
 const workflow = "tests";
 
@@ -35,7 +36,7 @@ test("an id with other content is refused, and its first message can still finis
   const id = randomUUID();
   const shipped: unknown[] = [];
   const place = (order: unknown, isCarrierUp = true): Promise<unknown> => {
-    const handler = async (): Promise<unknown> => {
+    const handler = async ({ effect }: Message): Promise<unknown> => {
       const receipt = await effect("charge", () => order);
       await effect("ship", () => (isCarrierUp ? shipped.push(order) : fail("the carrier is down")));
       return receipt;
@@ -58,7 +59,7 @@ test("a later attempt skips what is done, repeats the rest with its key, and a r
   const id = randomUUID();
   const calls: string[] = [];
   const keys: string[] = [];
-  const handler = async (): Promise<object> => {
+  const handler = async ({ effect }: Message): Promise<object> => {
     const receipt = await effect("charge", () => ({ number: calls.push("charge") }));
     const nothing = await effect("ship", ({ key }) => {
       calls.push("ship");
@@ -80,7 +81,8 @@ test("a later attempt skips what is done, repeats the rest with its key, and a r
 test("a permanent error is stored as its text", async () => {
   const id = randomUUID();
   let calls = 0;
-  const handler = (): Promise<never> => effect("charge", () => Promise.reject(permanent(`declined ${++calls}`)));
+  const handler = ({ effect }: Message): Promise<never> =>
+    effect("charge", () => Promise.reject(permanent(`declined ${++calls}`)));
   await assert.rejects(deliver(workflow, id, handler), failure("permanent", /^declined 1$/));
   await assert.rejects(deliver(workflow, id, handler), failure("permanent", /declined 1/));
   assert.equal(calls, 1);
@@ -98,11 +100,11 @@ test("a message in progress does not begin again", async () => {
 });
 
 test("parallel effects get a key for each id, and fail without ids", async () => {
-  const ship = (id?: number): Promise<string> => effect("ship", ({ key }) => key, { id });
-  const keys = await deliver(workflow, randomUUID(), () => Promise.all([1, 2, 3].map(ship)));
+  const ship = ({ effect }: Message, id?: number): Promise<string> => effect("ship", ({ key }) => key, { id });
+  const keys = await deliver(workflow, randomUUID(), (m) => Promise.all([1, 2, 3].map((id) => ship(m, id))));
   assert.equal(new Set(keys).size, 3);
 
-  const careless = deliver(workflow, randomUUID(), async () => void (await Promise.allSettled([ship(), ship()])));
+  const careless = deliver(workflow, randomUUID(), async (m) => void (await Promise.allSettled([ship(m), ship(m)])));
   await assert.rejects(careless, failure("ordinary", /an id of its own/));
 });
 
@@ -117,20 +119,20 @@ test("an effect that Promise.all leaves behind is recorded", async () => {
     return ++calls;
   };
 
-  const first = deliver(workflow, id, () => {
+  const first = deliver(workflow, id, ({ effect }) => {
     const both = [effect("slow", slow), effect("fast", () => began.promise.then(() => fail("down")))];
     return Promise.all(both).finally(rejected.resolve);
   });
   await assert.rejects(first, failure("ordinary", /^down$/));
-  assert.equal(await deliver(workflow, id, () => effect("slow", slow)), 1);
+  assert.equal(await deliver(workflow, id, ({ effect }) => effect("slow", slow)), 1);
 });
 
 test("a forgotten await fails the attempt, and a late effect is refused", async () => {
-  const forgetful = deliver(workflow, randomUUID(), () => void effect("mail", () => "sent"));
+  const forgetful = deliver(workflow, randomUUID(), ({ effect }) => void effect("mail", () => "sent"));
   await assert.rejects(forgetful, failure("ordinary", /"mail"; await the effect/));
 
   let late: Promise<void> | undefined;
-  await deliver(workflow, randomUUID(), () => {
+  await deliver(workflow, randomUUID(), ({ effect }) => {
     const call = yieldToIO().then(() => effect("mail", () => fail("ran")));
     late = assert.rejects(call, /the handler has returned/);
   });
@@ -154,7 +156,7 @@ test("a result that JSON would change gives the message up", async () => {
 
   for (const [value, text] of cases) {
     const id = randomUUID();
-    const handler = (): Promise<unknown> => effect("read", () => value).catch(() => "ignored");
+    const handler = ({ effect }: Message): Promise<unknown> => effect("read", () => value).catch(() => "ignored");
     await assert.rejects(deliver(workflow, id, handler), failure("ordinary", text));
     await assert.rejects(deliver(workflow, id, () => fail("ran again")), failure("ordinary", text));
   }
@@ -169,7 +171,7 @@ test("a handler whose value JSON would change can be mended", async () => {
 
 test("a cancel aborts the signal, and the handler cannot go on", async () => {
   const id = randomUUID();
-  const cancelled = deliver(workflow, id, async () => {
+  const cancelled = deliver(workflow, id, async ({ effect }) => {
     const charge = effect("charge", async ({ signal }) => {
       await Promise.all([once(signal, "abort"), operate("POST", "/v1/messages/cancel", { id })]);
       throw permanent(signal.reason);
@@ -179,38 +181,99 @@ test("a cancel aborts the signal, and the handler cannot go on", async () => {
   await assert.rejects(cancelled, failure("permanent", /cancelled/));
 });
 
-test("calls in the wrong place fail", async () => {
-  await assert.rejects(effect("charge", () => fail("ran")), /belongs to no message/);
-  assert.throws(() => label("order", 42), /belongs to no message/);
+test("a message without an id is refused", async () => {
   await assert.rejects(deliver(workflow, undefined as never, () => fail("ran")), /the id has 0 bytes/);
+});
 
-  const outer = deliver(workflow, randomUUID(), () => deliver(workflow, "inner", () => fail("ran")).catch(() => {}));
-  await assert.rejects(outer, failure("ordinary", /cannot call deliver/));
+test("a program that imports effect or label fails when it is loaded", async () => {
+  const module = JSON.stringify(import.meta.resolve("../src/index.ts"));
+  for (const name of ["effect", "label"]) {
+    const program = `data:text/javascript,${encodeURIComponent(`import { ${name} } from ${module};`)}`;
+    await assert.rejects(import(program), /does not provide an export/);
+  }
+});
+
+/** Runs a function in the context of another message, as a pool or a limiter does. */
+type Pool = <T>(fn: () => T) => T;
+
+/** Calls the function while another message runs an effect, and checks that the other message is not disturbed. */
+async function besideAnother(use: (pool: Pool) => Promise<void>): Promise<void> {
+  const [began, gate] = [Promise.withResolvers<Pool>(), Promise.withResolvers<string>()];
+  const other = deliver(workflow, randomUUID(), ({ effect }) =>
+    effect("charge", () => {
+      began.resolve(AsyncResource.bind((fn) => fn()));
+      return gate.promise;
+    }),
+  );
+
+  await use(await began.promise).finally(() => gate.resolve("the other receipt"));
+  assert.equal(await other, "the other receipt");
+}
+
+test("a call in the context of another message belongs to its own message", async () => {
+  await besideAnother(async (pool) => {
+    const id = randomUUID();
+    const first = pool(() =>
+      deliver(workflow, id, async ({ effect, label }) => {
+        pool(() => label("pooled", id));
+        await pool(() => effect("charge", () => "its own receipt"));
+        fail("the carrier is down");
+      }),
+    );
+    await assert.rejects(first, failure("ordinary", /^the carrier is down$/));
+
+    assert.equal(await deliver(workflow, id, ({ effect }) => effect("charge", () => "again")), "its own receipt");
+    assert.match(await operate("GET", `/v1/messages?label=pooled=${id}`), new RegExp(`"id": ?"${id}"`));
+  });
+});
+
+test("a refused call in the context of another message fails no effect beside it", async () => {
+  await besideAnother(async (pool) => {
+    const id = randomUUID();
+    const first = deliver(workflow, id, ({ effect }) => {
+      // The call of this charge has the same number as that of the other message.
+      const [began, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<string>()];
+      const charge = effect("charge", () => (began.resolve(), gate.promise));
+      const refused = began.promise.then(() => pool(() => effect("", () => fail("ran"))));
+      return Promise.all([charge, refused.finally(() => gate.resolve("first"))]);
+    });
+    await assert.rejects(first, failure("ordinary", /has 0 bytes/));
+    assert.equal(await deliver(workflow, id, ({ effect }) => effect("charge", () => "second")), "first");
+  });
+});
+
+test("a deliver inside a handler is a message of its own", async () => {
+  const [outer, shipped, declined] = [randomUUID(), randomUUID(), randomUUID()];
+  const charge = (id: string): Promise<unknown> => deliver(workflow, id, ({ effect }) => effect("charge", () => id));
+
+  const receipts = await deliver(workflow, outer, async ({ effect }) => {
+    await assert.rejects(deliver(workflow, declined, () => fail("down")), failure("ordinary", /^down$/));
+    await assert.rejects(deliver(workflow, outer, () => fail("ran twice")), failure("ordinary", /in progress/));
+    return [await effect("charge", () => outer), await charge(shipped)];
+  });
+
+  assert.deepEqual(receipts, [outer, shipped]);
+  assert.equal(await deliver(workflow, shipped, () => fail("ran again")), shipped);
+  assert.equal(await charge(declined), declined);
 });
 
 test("after a call that the instance never gets, no effect begins, and none around it completes", async () => {
-  const lostCalls = [
-    (): Promise<unknown> => effect("mail", () => fail("ran"), { id: "x".repeat(1_100_000) }),
-    (): Promise<unknown> => deliver(workflow, "inner", () => fail("ran")),
-  ];
+  const id = randomUUID();
+  const calls: string[] = [];
+  const careless = deliver(workflow, id, async ({ effect }) => {
+    const lostCall = (): Promise<unknown> => effect("mail", () => fail("ran"), { id: "x".repeat(1_100_000) });
+    await effect("ship", () => effect("pack", () => lostCall().catch(() => "skipped"))).catch(() => {});
+    await effect("fallback", () => calls.push("fallback")).catch(() => {});
+  });
+  await assert.rejects(careless, failure("ordinary", /more than 1048576 bytes/));
 
-  for (const lostCall of lostCalls) {
-    const id = randomUUID();
-    const calls: string[] = [];
-    const careless = deliver(workflow, id, async () => {
-      await effect("ship", () => effect("pack", () => lostCall().catch(() => "skipped"))).catch(() => {});
-      await effect("fallback", () => calls.push("fallback")).catch(() => {});
-    });
-    await assert.rejects(careless, failure("ordinary", /more than 1048576 bytes|cannot call deliver/));
-
-    await deliver(workflow, id, () => effect("ship", () => effect("pack", () => calls.push("pack"))));
-    assert.deepEqual(calls, ["pack"]);
-  }
+  await deliver(workflow, id, ({ effect }) => effect("ship", () => effect("pack", () => calls.push("pack"))));
+  assert.deepEqual(calls, ["pack"]);
 });
 
 test("an operator finds a message by its labels", async () => {
   const id = randomUUID();
-  await deliver(workflow, id, async () => {
+  await deliver(workflow, id, async ({ effect, label }) => {
     label("order", 42);
     label("in=valid", "is left out");
     await effect("charge", () => label("bank", "first"));

@@ -1,10 +1,10 @@
 // This delivers one order, as deliverInGo does. Its arguments are the id, and "fails" or "works" for the shipment.
 // Unlike deliverInGo, it passes content.
-import { deliver, effect } from "interlok-ha";
+import { deliver } from "interlok-ha";
 
 const [id, shipment] = process.argv.slice(2);
 
-await deliver("orders", id, async () => {
+await deliver("orders", id, async ({ effect }) => {
   const receipt = await effect("charge", () => ({ by: "node", cents: 1250 }));
   await effect("ship", ({ key }) => {
     console.log("ship", receipt.by, receipt.cents, key);
