@@ -10,7 +10,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/doctor"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
-	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
@@ -110,26 +109,4 @@ func workRefusals(ctx context.Context, p doctor.Machine) []setting.Warning {
 		refusal.Text += "; " + e.Mend
 	}
 	return []setting.Warning{refusal}
-}
-
-// serviceSettings returns the settings and the command with which the named systemd service starts its instance. They
-// include the flags that the variable ARGS adds to its command line. Each result is nil if it cannot be found out.
-func serviceSettings(ctx context.Context, name string) (_ *config.Settings, command []string) {
-	bus, err := systemd.Connect()
-	if err != nil {
-		return nil, nil
-	}
-	defer bus.Close()
-
-	unit, err := bus.Instance(ctx, name)
-	if err != nil {
-		return nil, nil
-	}
-
-	if dash := slices.Index(unit.Args, "--"); dash >= 0 {
-		command = unit.Args[dash+1:]
-	}
-
-	s, _ := settingsOf(unit) // after an error the file alone is examined
-	return s, command
 }

@@ -9,15 +9,13 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cgroupfs"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
-	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/host/userdir"
-	"github.com/interlok-ha/interlok-ha/internal/service/units"
 	"github.com/interlok-ha/interlok-ha/internal/service/workload"
 )
 
@@ -26,7 +24,7 @@ type masterWork struct {
 	command []string
 	environ []string
 	cgroup  workload.Cgroup
-	units   units.Driver // nil unless failover.workload.unit is set
+	unitWork
 }
 
 // workOf returns what this instance runs as master: a command, perhaps with the cgroup of its containers, or systemd
@@ -51,9 +49,7 @@ func checkWork(
 ) (cgroup workload.Cgroup, err error) {
 	switch {
 	case !s.Election.Candidate: // a witness ignores the units or the cgroup in the shared settings
-		if err = systemd.CheckWitness(ctx, s.Units); err != nil {
-			err = fmt.Errorf("cannot join the cluster: %w", err)
-		}
+		err = checkUnitsOfWitness(ctx, s)
 	case len(s.Units) > 0 && len(command) > 0:
 		err = cli.UsageError("both a COMMAND and failover.workload.unit are given, but only one of them can run",
 			"keep one of the two")
@@ -63,36 +59,10 @@ func checkWork(
 	return cgroup, err
 }
 
-// useUnits prepares w for running systemd units. The master's command is then this program's own `unit run`, which
-// holds open the socket that systemd needs to start the units. So they can start only while that process is running.
-func (w *masterWork) useUnits(ctx context.Context, s *config.Settings) error {
-	self, err := os.Executable()
-	if err != nil {
-		return err
-	}
-
-	driver, err := openUnits(ctx, s)
-	if err != nil {
-		return err
-	}
-
-	w.cgroup = systemd.CgroupOf(driver.Plan().Slice)
-	if err := w.cgroup.Check(); err != nil {
-		driver.Close()
-		return cli.UsageError(fmt.Sprintf("the units could not be ended: %v", err),
-			"start the instance with systemctl, as the user of its unit")
-	}
-
-	w.units = driver
-	w.command = append([]string{self, "unit", "run"}, s.Units...)
-	w.environ = append(slices.Clone(w.environ), gateVariable+"="+w.cgroup.Gate)
-	return nil
-}
-
 // containerCgroup returns the cgroup that failover.workload.cgroup names. It returns an error if the instance could not
 // kill that cgroup, or runs in it.
 func containerCgroup(name string, check func(workload.Cgroup) error) (cgroup workload.Cgroup, _ error) {
-	if err := systemd.CheckCgroup2(); err != nil {
+	if err := cgroupfs.Check(); err != nil {
 		return cgroup, cli.UsageError("failover.workload.cgroup: its processes could not be ended: "+err.Error(),
 			"boot with systemd.unified_cgroup_hierarchy=1")
 	}
@@ -102,7 +72,7 @@ func containerCgroup(name string, check func(workload.Cgroup) error) (cgroup wor
 		return bytes.Contains(bytes.ReplaceAll(own, []byte("\n"), []byte("/")), []byte("0::/"+name+"/"))
 	}
 
-	cgroup.Dir = systemd.CgroupFolder(name)
+	cgroup.Dir = cgroupfs.Folder(name)
 	if runsIn(name) {
 		return cgroup, cli.UsageError("failover.workload.cgroup: this instance runs in "+cgroup.Dir+
 			", and would kill itself and all else there",
@@ -112,10 +82,10 @@ func containerCgroup(name string, check func(workload.Cgroup) error) (cgroup wor
 	// Docker may put the containers into a second cgroup below system.slice, which is then killed too. That one is left
 	// out if this instance may not kill it.
 	if twin := dockerCgroupfsPath(name); twin != "" && !runsIn(twin) {
-		_, err := os.Stat(systemd.CgroupFolder("system.slice"))
+		_, err := os.Stat(cgroupfs.Folder("system.slice"))
 		// An instance that is not root may have permission for the named cgroup alone.
-		if err == nil && check(workload.Cgroup{Dir: systemd.CgroupFolder(twin)}) == nil {
-			cgroup.Twin = systemd.CgroupFolder(twin)
+		if err == nil && check(workload.Cgroup{Dir: cgroupfs.Folder(twin)}) == nil {
+			cgroup.Twin = cgroupfs.Folder(twin)
 		}
 	}
 

@@ -6,16 +6,16 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cgroupfs"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/doctor"
-	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/host/userdir"
 )
 
 func TestCheckOfTheMachineCreatesNoCgroup(t *testing.T) {
 	name := "orders-" + rand.Text()
-	dir := systemd.CgroupFolder(name)
-	if systemd.CheckCgroup2() != nil || !userdir.CanCreate(dir) {
+	dir := cgroupfs.Folder(name)
+	if cgroupfs.Check() != nil || !userdir.CanCreate(dir) {
 		t.Skip("this user cannot create a cgroup")
 	}
 

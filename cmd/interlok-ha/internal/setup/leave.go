@@ -7,13 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/host/statedir"
-	"github.com/interlok-ha/interlok-ha/internal/service/units"
 )
 
 // Leave is a request to undo init or join. Call [Leave.Check], and then [Leave.Run].
@@ -45,9 +43,7 @@ func addSentence(list *[]string, text string, args ...any) {
 
 // Check returns what Run would do, in sentences for the user, or a refusal. It changes nothing.
 func (l *Leave) Check(ctx context.Context) (effects []string, _ error) {
-	if l.Service != nil {
-		l.units, _ = systemd.PreparedBy(l.Service["Id"])
-	}
+	l.units = l.preparedUnits()
 	if l.Settings != nil {
 		if err := l.findStanding(ctx); err != nil {
 			return nil, err
@@ -226,18 +222,6 @@ func (l *Leave) stop(ctx context.Context) error {
 		}
 	}
 	addSentence(&l.result.Next, "stop the instance, and see that nothing starts it again")
-	return nil
-}
-
-// noteCutJobs adds a note about the jobs of timers that were interrupted on this machine. Its status normally reports
-// them, but no instance runs here after the machine has left.
-func (l *Leave) noteCutJobs(context.Context) error {
-	if l.Settings == nil || statedir.IsInUse(l.Settings.StateDir) {
-		return nil
-	}
-	if text := units.ReadJobs(l.Settings.StateDir).Stopped().CutOff(); text != "" {
-		l.result.Notes = append(l.result.Notes, text)
-	}
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cgroupfs"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 )
@@ -27,18 +28,10 @@ type Machine struct {
 	SELinux bool   // SELinux is true if SELinux is enforcing.
 }
 
-// CheckCgroup2 returns an error if this machine does not use cgroup 2.
-func CheckCgroup2() error {
-	if _, err := os.Stat(CgroupFolder("cgroup.controllers")); err != nil {
-		return errors.New("this machine does not use cgroup 2, which is needed together with Linux 5.14 or later")
-	}
-	return nil
-}
-
 // Machine examines this machine.
 func (b *Bus) Machine(ctx context.Context) Machine {
-	m := Machine{Cgroup: CheckCgroup2(), Systemd: managerProperty[string](ctx, b, "Version")}
-	if _, err := os.Stat(filepath.Join(CgroupFolder("init.scope"), "cgroup.kill")); err != nil && m.Cgroup == nil {
+	m := Machine{Cgroup: cgroupfs.Check(), Systemd: managerProperty[string](ctx, b, "Version")}
+	if _, err := os.Stat(filepath.Join(cgroupfs.Folder("init.scope"), "cgroup.kill")); err != nil && m.Cgroup == nil {
 		m.Cgroup = errors.New("this kernel has no cgroup.kill, which came with Linux 5.14")
 	}
 

@@ -1,10 +1,10 @@
 package systemd
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cgroupfs"
 	"github.com/interlok-ha/interlok-ha/internal/service/workload"
 )
 
@@ -27,16 +27,7 @@ func SliceOf(instance string) string {
 // can enter it.
 func CgroupOf(slice string) workload.Cgroup {
 	return workload.Cgroup{
-		Dir:  CgroupFolder(slice),
+		Dir:  cgroupfs.Folder(slice),
 		Gate: filepath.Join("/run", strings.TrimSuffix(slice, ".slice"), "units", "gate"),
 	}
-}
-
-// CgroupFolder returns the folder of a cgroup in the file system.
-func CgroupFolder(name string) string {
-	root := "/sys/fs/cgroup/unified" // mount point of cgroup 2 where cgroup 1 is mounted too
-	if _, err := os.Stat(root); err != nil {
-		root = "/sys/fs/cgroup"
-	}
-	return filepath.Join(root, name)
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
+	"github.com/interlok-ha/interlok-ha/internal/host/statedir"
+	"github.com/interlok-ha/interlok-ha/internal/service/units"
 )
 
 // giveBack returns the service's units to the user's control when the machine leaves its cluster. It removes the
@@ -168,4 +170,25 @@ func (l *Leave) noteStarters(ctx context.Context) {
 				strings.Join(by, " "), unit)
 		}
 	}
+}
+
+// noteCutJobs adds a note about the jobs of timers that were interrupted on this machine. Its status normally reports
+// them, but no instance runs here after the machine has left.
+func (l *Leave) noteCutJobs(context.Context) error {
+	if l.Settings == nil || statedir.IsInUse(l.Settings.StateDir) {
+		return nil
+	}
+	if text := units.ReadJobs(l.Settings.StateDir).Stopped().CutOff(); text != "" {
+		l.result.Notes = append(l.result.Notes, text)
+	}
+	return nil
+}
+
+// preparedUnits returns the units that `unit setup` has prepared for the instance.
+func (l *Leave) preparedUnits() []string {
+	if l.Service == nil {
+		return nil
+	}
+	prepared, _ := systemd.PreparedBy(l.Service["Id"])
+	return prepared
 }
