@@ -1,4 +1,4 @@
-package instance
+package dbwitness
 
 import (
 	"time"
@@ -11,14 +11,14 @@ import (
 
 // A witness database usually serves other programs too. This file has what the instance observes in order to spare it.
 
-// witnessDemand follows the votes of the machines, which decide how long a driver may wait after failed logins.
-type witnessDemand struct {
+// demand follows the votes of the machines, which decide how long a driver may wait after failed logins.
+type demand struct {
 	votes  int    // The machines had this many votes at the last update.
 	losses uint64 // Their votes have decreased this often.
 }
 
 // update returns how urgently the witness's vote is wanted. reloads is how often the instance was reloaded.
-func (d *witnessDemand) update(s *config.Settings, v election.View, reloads uint64) backoff.Demand {
+func (d *demand) update(s *config.Settings, v election.View, reloads uint64) backoff.Demand {
 	// A silent peer counts as lost early, because a database that was away needs a lease before it votes again.
 	silence := max(s.Down()/2, 2*s.Every())
 
@@ -72,14 +72,4 @@ func (w *writeStreak) rate(now time.Time) float64 {
 		return 0
 	}
 	return float64(w.writes) / length.Seconds()
-}
-
-// writeRate returns the writes per second that fill the witness's database, or 0 if it is not being filled.
-func (w *witnessSender) writeRate() float64 {
-	if w == nil {
-		return 0
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.streak.rate(time.Now())
 }

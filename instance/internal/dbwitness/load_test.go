@@ -1,4 +1,4 @@
-package instance
+package dbwitness
 
 import (
 	"net/netip"
@@ -18,7 +18,7 @@ func TestWitnessDemand(t *testing.T) {
 	s.Election.Retries = 15
 	s.Election.Votes = 1
 
-	var d witnessDemand
+	var d demand
 	for _, step := range []struct {
 		what    string
 		silence time.Duration
