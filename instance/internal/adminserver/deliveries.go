@@ -76,7 +76,7 @@ func (a *api) deliver(w http.ResponseWriter, r *http.Request) (any, error) {
 
 	deliveries := owner.Deliveries()
 	pid, _ := callerPID(r) // A caller from the network has none.
-	if opensDeliveryStream(r) {
+	if apihttp.OpensStream(r, deliveryProtocol) {
 		stream := deliveryStream{deliveries: deliveries, pid: pid, log: a.Log}
 		return nil, stream.serve(r.Context(), w)
 	}

@@ -1,13 +1,10 @@
 package adminserver
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
 	"time"
 
@@ -16,7 +13,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
-	"github.com/interlok-ha/interlok-ha/internal/message/stream"
+	"github.com/interlok-ha/interlok-ha/internal/network/lineio"
 )
 
 // A program can upgrade a connection to deliveryProtocol, and then send its requests for deliveries as lines. That
@@ -27,14 +24,10 @@ const (
 	maxDeliveryRequests = 256
 	// maxDeliveryLine leaves room for the tag and the route in front of a body.
 	maxDeliveryLine = maxStepsBody + 64
+	// maxQueuedAnswers is how many bytes of answers may wait for a program that does not read. Beyond that, a request
+	// stays in progress until its answer has room.
+	maxQueuedAnswers = 256 << 10
 )
-
-// opensDeliveryStream reports whether a request asks for the upgrade, and may have it. TCP gets no stream, because
-// there each request has to send the token, which may have been withdrawn since the last request.
-func opensDeliveryStream(r *http.Request) bool {
-	_, isLocal := r.Context().Value(http.LocalAddrContextKey).(*net.UnixAddr)
-	return isLocal && r.Header.Get("Upgrade") == deliveryProtocol
-}
 
 // deliveryStream serves the requests on one upgraded connection.
 type deliveryStream struct {
@@ -46,64 +39,47 @@ type deliveryStream struct {
 // serve takes the connection over, and answers its lines until the program hangs up or ctx ends. It returns an error
 // only if the connection was not upgraded.
 func (s *deliveryStream) serve(ctx context.Context, w http.ResponseWriter) error {
-	conn, buffered, err := http.NewResponseController(w).Hijack()
+	conn, in, err := apihttp.Upgrade(ctx, w, deliveryProtocol)
 	if err != nil {
-		return admin.Usage("this connection cannot be upgraded", "")
+		return err
 	}
 	defer conn.Close()
 
-	_ = conn.SetDeadline(time.Time{}) // Only a closed connection causes an error, which the next read returns too.
 	defer context.AfterFunc(ctx, func() {
 		_ = conn.SetReadDeadline(time.Now())
 		_ = conn.SetWriteDeadline(time.Now().Add(stopTimeout))
 	})()
 
-	answers := make(chan []byte, maxDeliveryRequests)
-	answers <- []byte("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + deliveryProtocol +
-		"\r\n" + stream.Announcement + "\r\n")
-
-	early, _ := buffered.Peek(buffered.Reader.Buffered())
-	go s.readRequests(io.MultiReader(bytes.NewReader(early), conn), answers)
-
 	// A write fails only if the program has hung up or the instance stops, and both end the reader too.
-	out := bufio.NewWriter(conn)
-	for answer := range answers {
-		_, _ = out.Write(answer)
-		if len(answers) == 0 {
-			_ = out.Flush()
-		}
-	}
+	out := lineio.NewWriter(lineio.WriterConfig{Conn: conn, MaxQueued: maxQueuedAnswers})
+	s.serveRequests(lineio.NewReader(in, maxDeliveryLine), out)
+	out.Flush()
 	return nil
 }
 
-// readRequests carries out each line in a goroutine of its own, so that a commit delays no other request. It closes
-// answers after the last answer.
-func (s *deliveryStream) readRequests(in io.Reader, answers chan<- []byte) {
-	defer close(answers)
-
+// serveRequests carries out each line in a goroutine of its own, so that a commit delays no other request. It returns
+// when the input has ended or has a line that is too long, and all answers are queued.
+func (s *deliveryStream) serveRequests(lines *lineio.Reader, out *lineio.Writer) {
 	var requests errgroup.Group
 	requests.SetLimit(maxDeliveryRequests)
 
-	lines := bufio.NewScanner(in)
-	lines.Buffer(make([]byte, 64<<10), maxDeliveryLine)
-	lines.Split(scanWholeLines)
-	for lines.Scan() {
-		line := bytes.Clone(lines.Bytes())
+	for {
+		line, err := lines.Next()
+		if err != nil || len(line) > maxDeliveryLine {
+			break
+		}
+
+		request := bytes.Clone(line)
 		requests.Go(func() error {
-			answers <- s.answer(line)
-			return nil
+			head, body := s.answer(request)
+			return out.Write(context.Background(), head, body, false)
 		})
 	}
-	_ = requests.Wait() // No request returns an error.
+	_ = requests.Wait() // A write fails only if its context ends.
 }
 
-// scanWholeLines is like [bufio.ScanLines], but drops a last line that is incomplete.
-func scanWholeLines(data []byte, _ bool) (advance int, line []byte, _ error) {
-	return bufio.ScanLines(data, false)
-}
-
-// answer returns the line that answers a request.
-func (s *deliveryStream) answer(line []byte) []byte {
+// answer returns the line that answers a request, as its beginning and its JSON.
+func (s *deliveryStream) answer(line []byte) (head, encoded []byte) {
 	tag, request, _ := bytes.Cut(line, []byte("\t"))
 	route, body, _ := bytes.Cut(request, []byte("\t"))
 
@@ -114,7 +90,7 @@ func (s *deliveryStream) answer(line []byte) []byte {
 		status = problem.Status
 		encoded, _ = json.Marshal(problem) // A Problem contains only text and numbers.
 	}
-	return fmt.Appendf(nil, "%s\t%d\t%s\n", tag, status, encoded)
+	return fmt.Appendf(nil, "%s\t%d\t", tag, status), encoded
 }
 
 // carryOut returns the JSON of the answer to a request. As over HTTP, a panic fails only its request.

@@ -9,9 +9,11 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 )
 
 // slowEnds is a [Steps] whose ends of messages wait for a commit, and whose ends of effects panic.
@@ -104,4 +106,68 @@ func TestNoStreamOfDeliveriesOverTCP(t *testing.T) {
 	if response.StatusCode != http.StatusBadRequest {
 		t.Errorf("the status is %d, want that of a request without a body", response.StatusCode)
 	}
+}
+
+// pipeHijacker is a response whose connection is a pipe, which buffers nothing.
+type pipeHijacker struct {
+	http.ResponseWriter
+	conn net.Conn
+}
+
+func (h pipeHijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	return h.conn, bufio.NewReadWriter(bufio.NewReader(h.conn), nil), nil
+}
+
+// pipedDeliveries serves a stream of deliveries until the test ends. ended is closed when the stream has ended.
+func pipedDeliveries(t *testing.T) (program net.Conn, ended <-chan struct{}) {
+	program, far := net.Pipe()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		_ = new(deliveryStream).serve(t.Context(), pipeHijacker{conn: far}) // The pipe can be taken over.
+	}()
+	t.Cleanup(func() { program.Close() })
+	return program, done
+}
+
+func TestStreamEndsIfTheProgramDoesNotReadTheHandshake(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, ended := pipedDeliveries(t)
+		select {
+		case <-ended:
+		case <-time.After(apihttp.WriteTimeout + time.Second):
+			t.Errorf("the stream is still open, want its end after %v", apihttp.WriteTimeout)
+		}
+	})
+}
+
+func TestStreamOfDeliveriesQueuesFewAnswersForAFrozenProgram(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		program, _ := pipedDeliveries(t)
+		answers := bufio.NewReader(program)
+		if _, err := http.ReadResponse(answers, nil); err != nil {
+			t.Fatal(err)
+		}
+
+		// An answer repeats the tag of its request, so each has more than 1 KiB. The instance holds a batch that it is
+		// writing, a full queue, and the requests in progress.
+		const maxAccepted = 2*maxQueuedAnswers>>10 + maxDeliveryRequests + 4
+		tag := strings.Repeat("1", 1<<10)
+		_ = program.SetWriteDeadline(time.Now().Add(time.Hour))
+		accepted := 0
+		for ; accepted <= maxAccepted; accepted++ {
+			if _, err := fmt.Fprintln(program, tag+"\tunknown\t{}"); err != nil {
+				break
+			}
+		}
+		if accepted > maxAccepted {
+			t.Errorf("the instance has read %d requests, want at most %d", accepted, maxAccepted)
+		}
+
+		for i := range accepted {
+			if got, err := answers.ReadString('\n'); !strings.HasPrefix(got, tag+"\t404\t") {
+				t.Fatalf("answer %d after the pause is %q, %v, want the status 404", i, got, err)
+			}
+		}
+	})
 }

@@ -30,21 +30,11 @@ func tagOf(line []byte) uint64 {
 	return tag
 }
 
-// parse returns the call that follows the tag of a line, or nil if the line has no effect.
-func (s *stepStream) parse(tag uint64, line []byte) (_ call.Call, err error) {
-	_, text, _ := bytes.Cut(line, []byte{'\t'})
-	if s.protocol == protocol0140 {
-		if text, err = translate0140(tag, text); text == nil {
-			return nil, err
-		}
-	}
-	return s.parser.Parse(text)
-}
-
 // handleCall applies the call in a line. It answers at once, unless the answer has to wait for a commit.
 func (s *stepStream) handleCall(line []byte) {
 	tag := tagOf(line)
-	c, err := s.parse(tag, line)
+	_, text, _ := bytes.Cut(line, []byte{'\t'})
+	c, err := s.parser.Parse(text)
 	d, offered := s.api.Steps.(sessionOpener)
 	if !offered {
 		err = errors.New("this instance accepts no deliveries")
@@ -53,9 +43,6 @@ func (s *stepStream) handleCall(line []byte) {
 	switch {
 	case err != nil:
 		s.refuse(tag, admin.Usage(err.Error(), ""))
-		return
-	case c == nil:
-		s.answerCall(tag, new(ledger.Answer), nil)
 		return
 	case addsWork(c) && s.isFull():
 		s.refuse(tag, &admin.Error{Kind: admin.KindBusy, Detail: "too many calls of this program wait for a commit"})
@@ -117,10 +104,6 @@ func (s *stepStream) answerCall(tag uint64, a *ledger.Answer, err error) {
 	if err != nil {
 		s.refuse(tag, err)
 		return
-	}
-
-	if s.protocol == protocol0140 {
-		a.Progress = progress0140(a.Progress)
 	}
 
 	// A long list takes milliseconds to encode, which the other answers must not wait for.

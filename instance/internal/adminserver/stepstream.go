@@ -1,11 +1,8 @@
 package adminserver
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -20,6 +17,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
+	"github.com/interlok-ha/interlok-ha/internal/network/lineio"
 	"github.com/interlok-ha/interlok-ha/internal/network/nonblock"
 )
 
@@ -40,12 +38,7 @@ const (
 func (a *api) withStream(h handler) handler {
 	var open atomic.Int32
 	return func(w http.ResponseWriter, r *http.Request) (any, error) {
-		// The upgrade is not possible over TCP. There each request has to send the token, which may have been withdrawn
-		// since the last request.
-		_, local := r.Context().Value(http.LocalAddrContextKey).(*net.UnixAddr)
-		protocol := r.Header.Get("Upgrade")
-		isKnown := protocol == stream.Protocol || protocol == protocol0140
-		if !local || a.Steps == nil || !isKnown {
+		if a.Steps == nil || !apihttp.OpensStream(r, stream.Protocol) {
 			return h(w, r)
 		}
 
@@ -55,15 +48,14 @@ func (a *api) withStream(h handler) handler {
 			return nil, &admin.Error{Kind: admin.KindFull, Detail: detail, Mend: "send requests without an upgrade"}
 		}
 
-		conn, buffered, err := http.NewResponseController(w).Hijack()
+		conn, in, err := apihttp.Upgrade(r.Context(), w, stream.Protocol)
 		if err != nil {
-			return nil, admin.Usage("this connection cannot be upgraded", "")
+			return nil, err
 		}
-		early, _ := buffered.Peek(buffered.Reader.Buffered())
 
-		stream := newStepStream(a, conn, protocol)
-		stream.pid, _ = callerPID(r) // A caller from the network has none.
-		stream.serve(r.Context(), io.MultiReader(bytes.NewReader(early), conn))
+		s := newStepStream(a, conn)
+		s.pid, _ = callerPID(r) // A caller from the network has none.
+		s.serve(r.Context(), in)
 		return nil, nil
 	}
 }
@@ -71,14 +63,13 @@ func (a *api) withStream(h handler) handler {
 // stepStream is a connection on which a program sends lines. The goroutine that reads it applies them, and the one that
 // completes a commit answers those that have waited for it; see stepcommit.go.
 type stepStream struct {
-	api      *api
-	conn     net.Conn
-	protocol string
-	pid      int             // the process of the program; not positive if it is unknown
-	ctx      context.Context // ends when the program hangs up, or the instance stops
-	socket   net.Conn        // the socket below conn, for writes that must not block
-	busy     sync.WaitGroup  // counts the batches without an answer, and the goroutines that write answers
-	session  ledger.Server   // nil until the first call
+	api     *api
+	conn    net.Conn
+	pid     int             // the process of the program; not positive if it is unknown
+	ctx     context.Context // ends when the program hangs up, or the instance stops
+	socket  net.Conn        // the socket below conn, for writes that must not block
+	busy    sync.WaitGroup  // counts the batches without an answer, and the goroutines that write answers
+	session ledger.Server   // nil until the first call
 
 	// Only the reader uses these fields.
 	parser      call.Parser
@@ -104,11 +95,9 @@ type streamItem struct {
 	waitsAlone bool
 }
 
-func newStepStream(a *api, conn net.Conn, protocol string) *stepStream {
-	s := &stepStream{api: a, conn: conn, socket: socketOf(conn), protocol: protocol}
+func newStepStream(a *api, conn net.Conn) *stepStream {
+	s := &stepStream{api: a, conn: conn, socket: socketOf(conn)}
 	s.room.L = &s.mu
-	s.answers = []byte("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " +
-		protocol + "\r\n" + stream.Announcement + "\r\n")
 	return s
 }
 
@@ -118,20 +107,19 @@ func newStepStream(a *api, conn net.Conn, protocol string) *stepStream {
 func (s *stepStream) serve(ctx context.Context, in io.Reader) {
 	var cancel context.CancelFunc
 	s.ctx, cancel = context.WithCancel(ctx)
-	_ = s.conn.SetDeadline(time.Time{}) // only a closed connection causes an error, which the next read returns too
 	context.AfterFunc(s.ctx, func() {
 		_ = s.conn.SetReadDeadline(time.Now())
 		_ = s.conn.SetWriteDeadline(time.Now().Add(stopTimeout))
 	})
 
-	for lines := bufio.NewReaderSize(in, 64<<10); s.ctx.Err() == nil; {
+	for lines := lineio.NewReader(in, maxStepsBody); s.ctx.Err() == nil; {
 		// Before a read that may block, pass on the waiting calls and write the queued answers.
-		if ready, _ := lines.Peek(lines.Buffered()); bytes.IndexByte(ready, '\n') < 0 {
+		if !lines.HasLine() {
 			s.handOverCalls()
 			s.flush()
 		}
 
-		line, err := readLine(lines)
+		line, err := lines.Next()
 		if err != nil { // an incomplete line is not a call
 			break
 		}
@@ -147,24 +135,6 @@ func (s *stepStream) serve(ctx context.Context, in io.Reader) {
 	s.busy.Wait()
 	s.flush()
 	_ = s.conn.Close()
-}
-
-// readLine returns the next line without its line end. It truncates a line that is longer than maxStepsBody, but the
-// result is still longer than that limit. The line is valid until the next read.
-func readLine(r *bufio.Reader) (line []byte, _ error) {
-	for {
-		part, err := r.ReadSlice('\n')
-		part = bytes.TrimSuffix(part, []byte{'\n'})
-		if line == nil && err == nil {
-			return part, nil
-		}
-		if len(line) <= maxStepsBody {
-			line = append(line, part...)
-		}
-		if !errors.Is(err, bufio.ErrBufferFull) {
-			return line, err
-		}
-	}
 }
 
 // handleLine applies a line, and answers it unless the answer has to wait.

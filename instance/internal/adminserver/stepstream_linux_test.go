@@ -141,13 +141,9 @@ func TestStreamsAreLimited(t *testing.T) {
 func piped(t *testing.T, g Steps) rawStream {
 	near, far := net.Pipe()
 	a := newAPI(Config{Node: newFakeNode(), Steps: g}, nil)
-	go newStepStream(a, far, stream.Protocol).serve(context.Background(), far)
+	go newStepStream(a, far).serve(context.Background(), far)
 	t.Cleanup(func() { near.Close() })
-	s := rawStream{near, t, bufio.NewReader(near)}
-	if resp, err := http.ReadResponse(s.in, nil); err != nil || resp.Body.Close() != nil {
-		t.Fatal(err)
-	}
-	return s
+	return rawStream{near, t, bufio.NewReader(near)}
 }
 
 // A stream refuses further work while too many of its calls wait, and answers each line.

@@ -3,12 +3,10 @@
 package flowline
 
 import (
-	"bufio"
 	"bytes"
 	legacy "encoding/json"
 	"encoding/json/jsontext"
 	"encoding/json/v2"
-	"errors"
 	"strconv"
 	"time"
 )
@@ -18,6 +16,13 @@ const Protocol = "interlok-ha-flow/1"
 
 // MaxCall is the greatest size of a call's line, and of the body of a request to a route, in bytes.
 const MaxCall = 1 << 20
+
+// MaxQueued is how many bytes may wait to be written on each side, before further lines wait for room.
+const MaxQueued = 16 << 20
+
+// FewCalls is the number of open calls up to which a line is unlikely to share its write with another. A program that
+// waits for one run has three open calls: one for its tasks, the wait, and a report.
+const FewCalls = 4
 
 // Op is the operation of a call. Each but Abandon does the same as the route of that name under /v1/flow.
 type Op string
@@ -74,6 +79,9 @@ func CallHead(tag uint64, op Op, timeout time.Duration) []byte {
 // AnswerHead returns the part of an answer's line before its JSON.
 func AnswerHead(tag uint64, kind Kind) []byte { return head(tag, string(kind)) }
 
+// AbandonLine returns the line that abandons a call.
+func AbandonLine(tag uint64) []byte { return head(tag, string(Abandon)) }
+
 func head(tag uint64, word string) []byte {
 	b := strconv.AppendUint(make([]byte, 0, 48), tag, 10)
 	b = append(b, '\t')
@@ -91,18 +99,4 @@ func Split[Word Op | Kind](line []byte) (tag uint64, _ Word, rest []byte) {
 		tag = 0
 	}
 	return tag, Word(word), rest
-}
-
-// Read returns a copy of the next line, without its line feed. A line that exceeds the limit is truncated, but stays
-// longer than the limit, so that the caller can detect it.
-func Read(r *bufio.Reader, limit int) (line []byte, _ error) {
-	for {
-		part, err := r.ReadSlice('\n')
-		if len(line) <= limit {
-			line = append(line, bytes.TrimSuffix(part, []byte{'\n'})...)
-		}
-		if !errors.Is(err, bufio.ErrBufferFull) {
-			return line, err
-		}
-	}
 }

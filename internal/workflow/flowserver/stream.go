@@ -1,7 +1,6 @@
 package flowserver
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
+	"github.com/interlok-ha/interlok-ha/internal/network/lineio"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowline"
 )
@@ -35,7 +35,7 @@ const (
 // own, so that a slow call delays no other.
 type session struct {
 	cfg *Config
-	out *flowline.Writer
+	out *lineio.Writer
 	// ctx ends when the program hangs up, the stream has been idle for too long, or the instance stops.
 	ctx context.Context
 	end context.CancelFunc
@@ -70,10 +70,14 @@ func (c *openCall) size() int { return len(c.body) + callOverhead }
 func serveStream(ctx context.Context, cfg *Config, conn net.Conn, in io.Reader) {
 	s := &session{
 		cfg:  cfg,
-		out:  flowline.NewWriter(timedConn{conn}),
 		next: make(chan *openCall),
 		open: map[uint64]*openCall{},
 	}
+	s.out = lineio.NewWriter(lineio.WriterConfig{
+		Conn:      timedConn{conn},
+		MaxQueued: flowline.MaxQueued,
+		OnError:   func() { _ = conn.Close() }, // That ends the reader too.
+	})
 	s.ctx, s.end = context.WithCancel(ctx)
 	context.AfterFunc(s.ctx, func() { _ = conn.SetReadDeadline(time.Now()) })
 
@@ -82,12 +86,12 @@ func serveStream(ctx context.Context, cfg *Config, conn net.Conn, in io.Reader) 
 	s.mu.Unlock()
 	defer s.idleTimer.Stop()
 
-	for lines := bufio.NewReaderSize(in, 64<<10); s.ctx.Err() == nil; {
-		line, err := flowline.Read(lines, flowline.MaxCall)
+	for lines := lineio.NewReader(in, flowline.MaxCall); s.ctx.Err() == nil; {
+		line, err := lines.Next()
 		if err != nil { // An incomplete line is not a call.
 			break
 		}
-		s.handleLine(line)
+		s.handleLine(bytes.Clone(line))
 	}
 
 	s.end()

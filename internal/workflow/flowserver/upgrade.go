@@ -1,15 +1,12 @@
 package flowserver
 
 import (
-	"bytes"
-	"io"
 	"net"
 	"net/http"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
-	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowline"
 )
 
@@ -31,10 +28,7 @@ func (cfg *Config) withUpgrade(h apihttp.Handler) apihttp.Handler {
 	cfg.upgrades = apihttp.NewSemaphore(maxStreams, admin.KindBusy)
 	upgrade := cfg.upgrades.Limit(cfg.upgrade)
 	return func(w http.ResponseWriter, r *http.Request) (any, error) {
-		// TCP gets no stream, because there each request has to send the token, which may have been withdrawn since the
-		// last request.
-		_, isLocal := r.Context().Value(http.LocalAddrContextKey).(*net.UnixAddr)
-		if isLocal && cfg.Engine != nil && r.Header.Get("Upgrade") == flowline.Protocol {
+		if cfg.Engine != nil && apihttp.OpensStream(r, flowline.Protocol) {
 			return upgrade(w, r)
 		}
 		return h(w, r)
@@ -42,16 +36,12 @@ func (cfg *Config) withUpgrade(h apihttp.Handler) apihttp.Handler {
 }
 
 func (cfg *Config) upgrade(w http.ResponseWriter, r *http.Request) (any, error) {
-	conn, buffered, err := http.NewResponseController(w).Hijack()
+	conn, in, err := apihttp.Upgrade(r.Context(), w, flowline.Protocol)
 	if err != nil {
-		return nil, admin.Usage("this connection cannot be upgraded", "")
+		return nil, err
 	}
-	early, _ := buffered.Peek(buffered.Reader.Buffered())
 
-	// If the program has hung up, the first read fails too.
-	_, _ = io.WriteString(timedConn{conn}, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: "+
-		flowline.Protocol+"\r\n"+stream.Announcement+"\r\n")
-	serveStream(r.Context(), cfg, conn, io.MultiReader(bytes.NewReader(early), conn))
+	serveStream(r.Context(), cfg, conn, in)
 	return nil, nil
 }
 

@@ -1,4 +1,4 @@
-package flowline
+package lineio
 
 import (
 	"context"
@@ -7,21 +7,22 @@ import (
 	"sync"
 )
 
-const (
-	// maxQueued is how many bytes may wait to be written before further lines wait for room.
-	maxQueued = 16 << 20
-	// maxKeptBuffer is the size of the largest buffer that is used again.
-	maxKeptBuffer = 1 << 20
-)
+// maxKeptBuffer is the size of the largest buffer that is used again.
+const maxKeptBuffer = 1 << 20
 
-// FewCalls is the number of open calls up to which a line is unlikely to share its write with another. A program that
-// waits for one run has three open calls: one for its tasks, the wait, and a report.
-const FewCalls = 4
+// WriterConfig configures a [Writer].
+type WriterConfig struct {
+	// Conn receives the lines.
+	Conn io.Writer
+	// MaxQueued is how many bytes may wait to be written before further lines wait for room.
+	MaxQueued int
+	// OnError is called after each write that fails, whose lines are lost. It may be nil.
+	OnError func()
+}
 
-// Writer writes the lines of many goroutines to one connection, as many as possible with each system call. After an
-// error it closes the connection, so that the reader fails too.
+// Writer writes the lines of many goroutines to one connection, as many as possible with each system call.
 type Writer struct {
-	conn io.WriteCloser
+	cfg WriterConfig
 
 	// mu guards the fields below.
 	mu            sync.Mutex
@@ -33,7 +34,7 @@ type Writer struct {
 }
 
 // NewWriter returns a writer for a connection.
-func NewWriter(conn io.WriteCloser) *Writer { return &Writer{conn: conn} }
+func NewWriter(cfg WriterConfig) *Writer { return &Writer{cfg: cfg} }
 
 // Write queues the line that consists of head and body. It fails only if ctx ends while the queue has no room.
 //
@@ -42,7 +43,7 @@ func NewWriter(conn io.WriteCloser) *Writer { return &Writer{conn: conn} }
 func (w *Writer) Write(ctx context.Context, head, body []byte, isAlone bool) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for len(w.queued) > maxQueued {
+	for len(w.queued) > w.cfg.MaxQueued {
 		if err := w.awaitWrite(ctx); err != nil {
 			return err
 		}
@@ -51,11 +52,12 @@ func (w *Writer) Write(ctx context.Context, head, body []byte, isAlone bool) err
 	return nil
 }
 
-// Abandon queues the line that abandons a call. It never waits, because each call has at most one such line.
-func (w *Writer) Abandon(tag uint64) {
+// WriteUnlimited queues a line even if the queue has no room, and never waits. The caller limits the number of such
+// lines.
+func (w *Writer) WriteUnlimited(line []byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.queue(head(tag, string(Abandon)), nil, false)
+	w.queue(line, nil, false)
 }
 
 // queue adds a line, and makes sure that it is written. The caller holds mu. If isAlone is true, queue may release mu
@@ -122,8 +124,8 @@ func (w *Writer) writeQueued() {
 	w.spare = nil
 
 	w.mu.Unlock()
-	if _, err := w.conn.Write(batch); err != nil {
-		_ = w.conn.Close() // The reader reports the failure.
+	if _, err := w.cfg.Conn.Write(batch); err != nil && w.cfg.OnError != nil {
+		w.cfg.OnError()
 	}
 	w.mu.Lock()
 
