@@ -253,7 +253,6 @@ func (c *divergedAdopter) logDiverged(all []*divergedEntry) {
 // appendDiverged appends a diverged entry to the log, adds it to the copy, and counts it if it is marked.
 func (c *divergedAdopter) appendDiverged(t *table, o *divergedEntry) {
 	rec := o.record(t.cacheIndex)
-	rec.Flags = oplog.FlagSettled
 	_ = c.local.addDiverged(t, rec, c.local.log.Append(rec)) // cannot fail, because rec was encoded above
 	c.local.diverged[o.divergedID].appliedAsRecord = o.appliedAsRecord
 	c.losses.note(o)

@@ -124,7 +124,6 @@ func TestQuestionsShareAnEncryptedConnectionWhileItIsRecentAndOpen(t *testing.T)
 		synctest.Sleep(maxIdleTime)
 		asker.wantEcho("after a pause", 2)
 
-		// A peer of release 0.14.0 closes each connection after its answer.
 		peer.guard.Disconnect()
 		asker.wantEcho("after the peer has hung up", 3)
 	})

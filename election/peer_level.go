@@ -47,5 +47,5 @@ func levelsOf(p *heartbeat.Packet) release.Levels {
 	if !p.Cache.IsValid() {
 		return p.Levels
 	}
-	return p.Levels.OrLastUnannounced()
+	return p.Levels.OrTooOld()
 }

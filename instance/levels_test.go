@@ -111,8 +111,13 @@ func hasVersionProblem(s admin.Status) bool {
 }
 
 func TestStartBesideARecordedOldReleaseFails(t *testing.T) {
+	t.Run("without a level", func(t *testing.T) { wantStartRefusedBeside(t, "0.13.0") })
+	t.Run("with a low level", func(t *testing.T) { wantStartRefusedBeside(t, "0.14.0") })
+}
+
+func wantStartRefusedBeside(t *testing.T, version string) {
 	n, port := openBesideRecorded(t)
-	at := playRecordedPeer(t, "0.13.0", port)
+	at := playRecordedPeer(t, version, port)
 
 	const want = `the peer "b" runs a release before ` + release.OldestVersion
 	if err := CheckReleases(t.Context(), n.settings, []netip.AddrPort{at})["b"]; err == nil {

@@ -14,7 +14,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/keyring"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
-	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/release"
 )
@@ -39,13 +38,6 @@ func (n *Node) answerPeer(from netip.AddrPort, q cachetypes.Question) []byte {
 		return n.about().Encode()
 	case peerinfo.History:
 		return peerinfo.Answer{History: n.history.View()}.Encode()
-	case "": // UPGRADE(0.14.0): That release names no subject, and gets the profile only in its master's answer.
-		a := n.about()
-		if n.manager.Guard().Open() {
-			a.Profile = new(n.profile.OwnReport(time.Now().Add(-admin.DefaultProfileTime)))
-			a.Profile.Instance = n.settings.Name
-		}
-		return a.Encode()
 	}
 	return n.profile.Answer(from, q)
 }

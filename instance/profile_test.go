@@ -104,7 +104,11 @@ func TestNewInstanceFetchesTheProfileByItself(t *testing.T) {
 
 	b := c.node("b", idle, calm)
 	c.running(b)
-	pollUntil(t, "b has the figures of a", func() bool { return len(b.profile.OwnReport(time.Time{}).Steps) > 0 })
+
+	// A report whose context has ended requests nothing from the peers.
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	pollUntil(t, "b has the figures of a", func() bool { return len(b.profile.Report(ended, time.Time{}).Steps) > 0 })
 }
 
 // pollUntil waits for a condition for which there is no notification.

@@ -21,8 +21,6 @@ type Profile struct {
 	Terms []Term `json:"terms"`
 	// Lost is always 0, because the figures do not pass through the queue of the plugins.
 	Lost uint64 `json:"lost"`
-	// Omitted is the number of rows at the end that did not fit into an answer to or from release 0.14.0.
-	Omitted int `json:"omitted,omitempty"`
 	// Steps has a row for each workflow, followed by the rows of its steps. Both are sorted by total time, the
 	// greatest first.
 	Steps []ProfileRow `json:"steps"`

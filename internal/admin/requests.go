@@ -93,9 +93,6 @@ const (
 	FlowCancel = FlowPrefix + "cancel"
 )
 
-// FlowUserAgent identifies the requests of package flow in the releases up to 0.14.0.
-const FlowUserAgent = "interlok-ha-flow"
-
 // RemoveMemberBody names the member to remove.
 type RemoveMemberBody struct {
 	Name string `json:"name"`

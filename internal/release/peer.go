@@ -14,9 +14,8 @@ type Levels struct {
 // Own returns the levels of this build.
 func Own() Levels { return Levels{Level: Level, Oldest: OldestLevel} }
 
-// OrLastUnannounced returns the levels of an instance that has announced p. The releases up to 0.13.0 announce none, so
-// an instance without levels counts as the last of them.
-func (p Levels) OrLastUnannounced() Levels { return cmp.Or(p, Levels{Level: 13}) }
+// OrTooOld returns the levels of an instance that has announced p. An instance that announces none is refused.
+func (p Levels) OrTooOld() Levels { return cmp.Or(p, Levels{Level: OldestLevel - 1}) }
 
 // IsKnown reports whether p is more than the zero value.
 func (p Levels) IsKnown() bool { return p.Level > 0 }

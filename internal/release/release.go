@@ -12,11 +12,11 @@ const Version = "0.15.0"
 const (
 	// Level is the number that instances and programs announce to each other. It rises by one with each release, as
 	// soon as the work on that release begins.
-	Level = 15
+	Level = 16
 
 	// OldestLevel is the lowest level with which this build works.
-	OldestLevel = 14
+	OldestLevel = 15
 
 	// OldestVersion is the release that has OldestLevel.
-	OldestVersion = "0.14.0"
+	OldestVersion = "0.15.0"
 )

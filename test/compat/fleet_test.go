@@ -118,11 +118,7 @@ func (f *fleet) moveMasterTo(name string) {
 // handOver orders a switchover on the master, and does not wait for the service.
 func (f *fleet) handOver(master, successor string) {
 	f.t.Helper()
-	args := []string{"switchover", "--to", successor}
-	if f.programs[master] == lab.Binary() { // UPGRADE(0.14.0): That release has no such flag, and never waits.
-		args = append(args, "--no-wait")
-	}
-	f.do(master, args...)
+	f.do(master, "switchover", "--to", successor, "--no-wait")
 }
 
 // do calls a subcommand with the program that the named instance runs.

@@ -292,10 +292,6 @@ func (l *life) recreateAfterBoot(h *host) {
 
 func (l *life) switchover(on *host) {
 	l.allowed++
-	if on.program == *old { // UPGRADE(0.14.0): That release has no flag --no-wait, and never waits.
-		l.order(on, "switchover")
-		return
-	}
 	l.order(on, "switchover", "--no-wait")
 }
 

@@ -7,8 +7,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
-	"github.com/interlok-ha/interlok-ha/internal/message/stream"
-	"github.com/interlok-ha/interlok-ha/internal/release"
 )
 
 // Limits of POST /v1/steps.
@@ -65,13 +63,6 @@ func (a *api) report(w http.ResponseWriter, r *http.Request) (any, error) {
 	if r.Header.Get(endsHeader) == endsQueued {
 		for i := range steps {
 			steps[i].IsQueued = steps[i].Kind == admin.StepWorkflow && steps[i].Phase != admin.StepStarted
-		}
-	}
-
-	// UPGRADE(0.14.0): The jar of that release does not declare what a repeated id means.
-	if level := r.Header.Get(stream.LevelHeader); level != "" && stream.IsBelow(level, release.Level) {
-		for i := range steps {
-			steps[i].Once = new(steps[i].RefusesDuplicates())
 		}
 	}
 

@@ -118,21 +118,6 @@ func TestHeaderMarksOnlyTheEndsOfWorkflowsAsQueued(t *testing.T) {
 	}
 }
 
-// UPGRADE(0.14.0): The jar of that release announces the level 14, and lacks the field once.
-func TestOnlyTheOldJarNeedsNoDeclaration(t *testing.T) {
-	const begin = `{"id":"m","kind":"workflow","step":"w","phase":"started"}`
-	for level, wantDeclared := range map[string]bool{"": false, "14": true, "15": false} {
-		r := httptest.NewRequest("POST", "/v1/steps", strings.NewReader(begin))
-		r.Header.Set("Interlok-Ha-Level", level)
-		f := new(fakeSteps)
-		newAPI(Config{Node: newFakeNode(), Steps: f}, nil).ServeHTTP(httptest.NewRecorder(), r)
-
-		if len(f.taken) != 1 || (f.taken[0].Once != nil) != wantDeclared || f.taken[0].RefusesDuplicates() {
-			t.Errorf("level %q: the steps are %+v, want one that is declared: %t", level, f.taken, wantDeclared)
-		}
-	}
-}
-
 // TestStepsRefused has bodies that make no sense: nothing of them is taken, and
 // the error names the place.
 func TestStepsRefused(t *testing.T) {

@@ -35,8 +35,6 @@ type Answer struct {
 	Members statedir.List `json:"members"`
 	// Report has the settings and keys of the instance. It may be nil if the peer's release is refused.
 	Report *Report `json:"report"`
-	// UPGRADE(0.14.0): A master sends its profile to a slave of that release, which has no copy.
-	Profile *admin.Profile `json:"profile,omitempty"`
 	// WorksForMs is how long the service has worked on the instance without a restart, or 0 if it does not work there.
 	WorksForMs int64 `json:"worksForMs"`
 	// Master is sent only by a master.
@@ -67,37 +65,12 @@ func (a Answer) Levels() release.Levels {
 	if a.Report != nil {
 		announced = a.Report.Levels
 	}
-	return announced.OrLastUnannounced()
+	return announced.OrTooOld()
 }
 
-// maxAnswer is the size limit of an answer in bytes. cache.Config.Answer allows 1 MiB, of which 4 KiB are reserved for
-// the fields of the profile other than its rows.
-const maxAnswer = 1<<20 - 4<<10
-
-// Encode returns the answer as JSON. It leaves out the last rows of the profile if they do not fit.
+// Encode returns the answer as JSON.
 func (a Answer) Encode() []byte {
-	if profile := a.Profile; profile != nil {
-		a.Profile = nil
-		a.Profile = shorten(*profile, maxAnswer-len(encode(a)))
-	}
-	return encode(a)
-}
-
-// shorten returns the profile with as many rows as fit into room bytes.
-func shorten(p admin.Profile, room int) *admin.Profile {
-	for i, row := range p.Steps {
-		room -= len(encode(row)) + len(",")
-		if room < 0 {
-			p.Omitted = len(p.Steps) - i
-			p.Steps = p.Steps[:i]
-			break
-		}
-	}
-	return &p
-}
-
-func encode(v any) []byte {
-	b, _ := json.Marshal(v) // Text and finite numbers can always be encoded.
+	b, _ := json.Marshal(a) // Text and finite numbers can always be encoded.
 	return b
 }
 

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
-	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/message/meter"
 )
@@ -38,9 +37,6 @@ type index struct {
 	Pages []header `json:"pages"`
 	// Open has what is in progress on the instance.
 	Open []openRow `json:"open"`
-
-	// UPGRADE(0.14.0): That release answers each question with a [peerinfo.Answer], to which a master adds this field.
-	Profile *admin.Profile `json:"profile,omitempty"`
 }
 
 // openRow describes the runs of a workflow or step that are in progress.

@@ -25,7 +25,7 @@ func TestPluginCountsStepsUnderTheirWorkflow(t *testing.T) {
 		})
 		synctest.Sleep(time.Second)
 
-		report := p.OwnReport(time.Time{})
+		report := p.ownReport()
 		whole, step := rowOf(report, orders), rowOf(report, charge)
 		if whole.Runs != 1 || whole.Failures != 0 || step.Runs != 1 || step.Failures != 1 {
 			t.Errorf("the rows are %+v, want a workflow that has succeeded and a step that has failed", report.Steps)

@@ -15,26 +15,7 @@ import (
 // ctx permits. The caller adds the master and the terms.
 func (p *Profile) Report(ctx context.Context, since time.Time) admin.Profile {
 	indexes := p.catchUp(ctx)
-
-	// UPGRADE(0.14.0): A master of that release has no pages, so its own figures are all that says what runs now.
-	for _, peer := range indexes {
-		if peer.Profile != nil {
-			peer.Profile.Until = admin.Time{Time: time.Now()}
-			return *peer.Profile
-		}
-	}
 	return p.sum(since, append(indexes, p.ownIndex(true)))
-}
-
-// OwnReport is like Report, but requests nothing from the peers, and has no series.
-//
-// UPGRADE(0.14.0): A slave of that release shows what its master sends.
-func (p *Profile) OwnReport(since time.Time) admin.Profile {
-	report := p.sum(since, []index{p.ownIndex(true)})
-	for i := range report.Steps {
-		report.Steps[i].Series = admin.ProfileSeries{}
-	}
-	return report
 }
 
 // pagesSince returns the pages from a time on, the oldest first. They are those of minutes if these reach back far

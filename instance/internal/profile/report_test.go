@@ -57,7 +57,7 @@ func TestSeriesHasMinutesForThreeHoursAndThenHours(t *testing.T) {
 		})
 
 		after(7*24*time.Hour - 2*time.Hour)
-		if got := rowOf(p.OwnReport(time.Time{}), orders).Runs; got != 1 {
+		if got := rowOf(p.ownReport(), orders).Runs; got != 1 {
 			t.Errorf("after a week the profile has %d runs, want only the last one", got)
 		}
 	})
@@ -78,7 +78,7 @@ func TestPercentilesAreWithinFivePercent(t *testing.T) {
 		}
 
 		slices.Sort(times)
-		row := rowOf(p.OwnReport(time.Time{}), charge)
+		row := rowOf(p.ownReport(), charge)
 		for want, got := range map[time.Duration]int64{times[29]: *row.P50Us, times[59]: *row.P99Us} {
 			if off := math.Abs(float64(got)/float64(want.Microseconds()) - 1); off > 0.04 {
 				t.Errorf("a percentile is %d µs, want %v", got, want)
@@ -96,7 +96,7 @@ func TestFurtherNamesAreSummedAsOther(t *testing.T) {
 		p.Count(meter.OfWorkflow(fmt.Sprint("import ", i)), time.Millisecond, false)
 	}
 
-	report := p.OwnReport(time.Time{})
+	report := p.ownReport()
 	steps := rowOf(report, meter.OfStep("orders", otherName, admin.StepService)).Runs
 	workflows := rowOf(report, meter.OfWorkflow(otherName)).Runs
 	if rows := len(report.Steps); steps != 50 || workflows != 10 || rows != maxSteps+maxWorkflows+2 {

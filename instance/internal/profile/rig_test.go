@@ -124,7 +124,7 @@ func (m *member) deliver(count int) {
 // wantRuns checks the orders of the last week in the member's own copy, without a request to its peers.
 func (m *member) wantRuns(want uint64) {
 	m.network.t.Helper()
-	if got := rowOf(m.OwnReport(time.Time{}), orders).Runs; got != want {
+	if got := rowOf(m.ownReport(), orders).Runs; got != want {
 		m.network.t.Errorf("the copy at port %d has %d runs, want %d", m.addr.Port(), got, want)
 	}
 }
@@ -138,3 +138,6 @@ func rowOf(p admin.Profile, name meter.Name) admin.ProfileRow {
 	}
 	return admin.ProfileRow{}
 }
+
+// ownReport returns all figures that the instance has, without requesting any from its peers.
+func (p *Profile) ownReport() admin.Profile { return p.sum(time.Time{}, []index{p.ownIndex(true)}) }

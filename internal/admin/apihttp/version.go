@@ -23,17 +23,14 @@ func AdmitProgram(w http.ResponseWriter, r *http.Request) error {
 	return &admin.Error{Kind: admin.KindRefused, Detail: stream.OldProgram(r.Header.Get(stream.VersionHeader)).Error()}
 }
 
-// isFromLibrary reports whether a request has the headers of package flow, package profiler or the Python package. Such
-// a library is too old if it announces no level.
+// isFromLibrary reports whether a request without a level has the headers of package flow, package profiler or the
+// Python package. It serves only to refuse such a library with a remedy, while curl and scripts are admitted.
 func isFromLibrary(r *http.Request) bool {
 	if agent := r.UserAgent(); agent != "" {
-		return agent == admin.FlowUserAgent
+		return agent == "interlok-ha-flow"
 	}
 
-	isOfPython := IsFromPythonPackage(r) && strings.HasPrefix(r.URL.Path, "/v1/flow/")
+	isOfPython := r.Proto == "HTTP/1.0" && r.Host == "instance" && strings.HasPrefix(r.URL.Path, admin.FlowPrefix)
 	opensStream := strings.HasPrefix(r.Header.Get("Upgrade"), "interlok-ha-steps/")
 	return isOfPython || opensStream
 }
-
-// IsFromPythonPackage reports whether a request has the protocol and the host that the Python package uses.
-func IsFromPythonPackage(r *http.Request) bool { return r.Proto == "HTTP/1.0" && r.Host == "instance" }

@@ -4,7 +4,7 @@ import "net/netip"
 
 // Question is a request of one instance to another, which the caches only carry.
 type Question struct {
-	// Subject is one word. It is empty in each request of release 0.14.0.
+	// Subject is one word.
 	Subject string
 	// Argument may be empty.
 	Argument string

@@ -59,19 +59,13 @@ func (cfg *Config) route(op flowline.Op) apihttp.Handler {
 
 // callOf returns the call that a request stands for.
 func callOf(r *http.Request, body []byte) call {
-	c := call{
+	return call{
 		body:         body,
 		compares:     r.Header.Get(flowapi.CompareHeader) == flowapi.CompareInput,
 		defaultForm:  flowapi.FormGiven,
 		wantsGivenUp: r.Header.Get(flowapi.TasksHeader) == flowapi.TaskGivenUp,
 		ordered:      r.Header.Get(flowapi.OrderedHeader),
 	}
-
-	// UPGRADE(0.14.0): The Python package of that release sends plain JSON without a form, which needs no validation.
-	if apihttp.IsFromPythonPackage(r) {
-		c.defaultForm = ""
-	}
-	return c
 }
 
 // streamTasks sends the tasks of a program as the body of the response.

@@ -12,7 +12,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/test/bench/internal/rig"
 	"github.com/interlok-ha/interlok-ha/test/bench/table/internal/turn"
-	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
 var (
@@ -50,10 +49,6 @@ func TestTable(t *testing.T) {
 	var released *source
 	if *release != "" {
 		released = newSource(t, *release)
-		// UPGRADE(0.14.0): The weave of that release refuses the word again.
-		lab.Do(t, released.dir, "sed", "-i", "s/ workflow again$/ workflow/", "table/internal/woven/main.go")
-		// UPGRADE(0.14.0): That release has no labels.
-		lab.Do(t, released.dir, "sed", "-i", "s/profiler.Label(.*/_, _ = name, value/", "table/internal/ours/labels.go")
 	}
 
 	var report report

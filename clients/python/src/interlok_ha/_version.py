@@ -6,7 +6,7 @@ from ._errors import Error
 
 # These have the values of internal/release/release.go.
 VERSION = "0.15.0"
-LEVEL = 15
+LEVEL = 16
 
 ANNOUNCEMENT = f"Interlok-Ha-Version: {VERSION}\r\nInterlok-Ha-Level: {LEVEL}\r\n"
 

@@ -186,7 +186,7 @@ function drawProfileTable(chosen) {
     stepTime(row.p50Us), stepTime(row.p99Us), stepTime(row.maxUs), shareCell(row),
   ]));
 
-  const more = profiledRows().length - steps.length + (profile?.omitted || 0);
+  const more = profiledRows().length - steps.length;
   text("profile-more", more ? "interlok-ha profile shows " + count(more, "more row") + "." : "");
 }
 
