@@ -29,7 +29,8 @@ const released = `addresses.md#when-an-address-does-not-answer cache.md#memory c
 	messages.md#a-message-that-is-stuck messages.md#a-source-that-cannot-be-read
 	migrating-from-interlok.md#run-an-adapter monitor.md#notifications operating.md#add-a-quorum-or-a-key
 	operating.md#change-the-key operating.md#see-the-state recover.md#other-symptoms recover.md#tokens-went-back
-	reference/deliver.md reference/hooks.md#the-publish-fence reference/http.md reference/problems.md
+	reference/deliver.md reference/hooks.md#begin-once reference/hooks.md#the-publish-fence
+	reference/http.md reference/problems.md
 	reference/workflows.md services.md#while-it-runs setup.md#network-and-firewall setup.md#who-votes upgrade.md
 	web.md witness.md workflows.md#when-a-run-fails`
 
