@@ -25,8 +25,9 @@ const (
 	maxSentenceWords = 30
 )
 
-// Record checks the style of the calling package's findings, and compares them with the stored ones.
-func Record(t *testing.T, name string, all []admin.Finding) {
+// Record checks the style of the calling package's findings, and compares them with the stored ones. If the
+// package includes the findings of other packages, otherDirs has the folders of those.
+func Record(t *testing.T, name string, all []admin.Finding, otherDirs ...string) {
 	t.Helper()
 	var text bytes.Buffer
 	encoder := json.NewEncoder(&text)
@@ -49,7 +50,9 @@ func Record(t *testing.T, name string, all []admin.Finding) {
 		}
 	}
 
-	checkAllShown(t, all)
+	for _, dir := range append(otherDirs, ".") {
+		checkAllShown(t, dir, all)
+	}
 	Compare(t, name+".jsonl", text.String())
 }
 
@@ -103,9 +106,9 @@ func checkStyle(t *testing.T, f admin.Finding) {
 }
 
 // checkAllShown reports each summary in the calling package's source that has no example.
-func checkAllShown(t *testing.T, all []admin.Finding) {
+func checkAllShown(t *testing.T, dir string, all []admin.Finding) {
 	t.Helper()
-	files, _ := filepath.Glob("*.go") // The pattern is valid.
+	files, _ := filepath.Glob(filepath.Join(dir, "*.go")) // The pattern is valid.
 	for _, file := range files {
 		if strings.HasSuffix(file, "_test.go") {
 			continue

@@ -230,5 +230,5 @@ func TestFindings(t *testing.T) {
 	}
 
 	slices.SortStableFunc(all, func(a, b admin.Finding) int { return cmp.Compare(a.Code, b.Code) })
-	examples.Record(t, "cluster", all)
+	examples.Record(t, "cluster", all, "../addresses")
 }

@@ -27,7 +27,8 @@ func withSilentPeer(f *Facts)  { f.SilentPeers = []string{"h"} }
 func nothingReceived(f *Facts) { f.Packets.Received = 0 }
 
 func withStoppedAddress(f *Facts) {
-	f.Silences = []vipholder.Silence{{Addresses: []netip.Addr{someAddress.Addr()}, Master: "b", Stopped: true}}
+	silence := vipholder.Silence{Addresses: []netip.Addr{someAddress.Addr()}, Master: "b", Stopped: true}
+	addressesOf(f).Silences = []vipholder.Silence{silence}
 }
 
 func withVoter(name string) func(*Facts) {

@@ -141,7 +141,7 @@ func tooFewVotes(f *Facts)     { f.View.NoMajority, f.View.ForceHelps = tooFew, 
 func namedVoters(f *Facts)     { f.Settings.Election.Voters = []string{"a", "b", "m"} }
 func disconnected(f *Facts)    { f.Cache.Following.Connected = false }
 func outOfSync(f *Facts)       { f.Cache.Following.InStep = false }
-func byPositions(f *Facts)     { f.Protocol.Checks = PositionChecks }
+func byPositions(f *Facts)     { f.Protocol = Protocol{Checks: PositionChecks, IsJava: isJava} }
 func withUnit(f *Facts)        { f.Settings.Units = []string{"web.service"} }
 func laterGeneration(f *Facts) { f.OtherGeneration = someAddress.Addr() }
 

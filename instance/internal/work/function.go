@@ -60,7 +60,7 @@ func (w *function) Open(epoch uint64) {
 
 func (w *function) Guard(g election.Guard) {
 	// The keeper needs the lease only to remove the floating addresses when it expires.
-	if w.cfg.Floating != nil {
+	if len(w.cfg.Settings.Network.Addresses) > 0 {
 		w.keeper.Guard(g)
 	}
 	w.runner.Guard(g)

@@ -112,7 +112,9 @@ func (r *runner) start() {
 		return
 	}
 
-	r.cfg.Floating.Wait()
+	if r.cfg.Floating != nil {
+		r.cfg.Floating.Wait()
+	}
 	r.awaitsLease = !r.guard.Load().Open(r.now())
 	if r.awaitsLease {
 		return
