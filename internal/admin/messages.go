@@ -250,6 +250,17 @@ type MessageEffect struct {
 	Error string `json:"error,omitempty"`
 }
 
+// These types of a [MessageEvent] occur for every kind of message.
+const (
+	EventAttempt     = "attempt"
+	EventCompleted   = "completed"
+	EventError       = "error"
+	EventInProgress  = "in-progress" // the step has begun, and its attempt goes on
+	EventInDoubt     = "in-doubt"
+	EventInterrupted = "interrupted"
+	EventRetried     = "retried"
+)
+
 // MessageEvent is one row of the timeline of a message.
 type MessageEvent struct {
 	// Type is started, attempt, completed, error, in-progress, in-doubt, sleep, woke, suspended, interrupted, retried,

@@ -53,8 +53,8 @@ func TestAcknowledgeWritesNoEndedMessage(t *testing.T) {
 
 	m.Acknowledge()
 	after, _ := m.get("o-1")
-	if after.entry.N != before.entry.N {
-		t.Errorf("the order was written as number %d, want %d as before", after.entry.N, before.entry.N)
+	if after.Cached.N != before.Cached.N {
+		t.Errorf("the order was written as number %d, want %d as before", after.Cached.N, before.Cached.N)
 	}
 
 	m.takeOver(2)

@@ -15,7 +15,7 @@ func (m *master) play(task flowapi.Task, reports ...flowapi.Report) {
 	m.t.Helper()
 	for _, r := range reports {
 		r.Attempt = task.Attempt
-		_, err := m.cfg.Runs.Report(m.t.Context(), r)
+		_, err := m.engine.Report(m.t.Context(), r)
 		m.must(err)
 	}
 }
@@ -32,7 +32,7 @@ func (m *master) family() flowapi.Task {
 	tasks := m.work()
 	m.start("w", "top")
 	top := <-tasks
-	m.must(m.cfg.Runs.Start(m.t.Context(), flowapi.Run{Workflow: "w", ID: childID, Child: true}))
+	m.must(m.engine.Start(m.t.Context(), flowapi.Run{Workflow: "w", ID: childID, Child: true}))
 	m.play(top, flowapi.Report{Op: flowapi.OpSleep, Step: "(wait)#1", Ms: 3_600_000, Signals: []string{"(w)#1#1"}},
 		flowapi.Report{Op: flowapi.OpIdle})
 	return <-tasks
@@ -76,7 +76,7 @@ func TestSignalToARunThatHasFailed(t *testing.T) {
 	m := newMaster(t)
 	m.start("w", "1")
 	m.play(<-m.work(), flowapi.Report{Op: flowapi.OpFail, Error: "no", Permanent: true})
-	err := m.cfg.Runs.Send(t.Context(), flowapi.Signal{Workflow: "w", ID: "1", Name: "packed", Key: "k"})
+	err := m.engine.Send(t.Context(), flowapi.Signal{Workflow: "w", ID: "1", Name: "packed", Key: "k"})
 	var e *admin.Error
 	if !errors.As(err, &e) || !strings.Contains(e.Mend, "send the signal again") {
 		t.Errorf("got %#v", err)

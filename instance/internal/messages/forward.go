@@ -119,7 +119,7 @@ func (f Forwarder) AcknowledgeMessages(ctx context.Context, keys []string) (clea
 // onMaster waits until this instance or another one works as master, and makes the change there.
 func (f Forwarder) onMaster(ctx context.Context, c forwardedChange) (outcome, error) {
 	why := "no instance works as master now"
-	for !f.cfg.Runs.Leads() {
+	for !f.cfg.Leads() {
 		status := f.cfg.Status()
 		if m := status.Master; m != nil && m.ID != status.Instance.ID {
 			err := f.probe(ctx)
@@ -211,7 +211,7 @@ func (f Forwarder) Serve(ctx context.Context, request []byte) (answer []byte, ok
 			Msg("An operator has changed a message")
 	}
 
-	answer, _ = json.Marshal(o) // A message has no time that JSON cannot express; see timeOf.
+	answer, _ = json.Marshal(o) // A message has no time that JSON cannot express; see kinds.TimeOf.
 	return answer, true
 }
 
@@ -219,17 +219,13 @@ func (f Forwarder) Serve(ctx context.Context, request []byte) (answer []byte, ok
 func (f Forwarder) apply(ctx context.Context, c forwardedChange) (o outcome, err error) {
 	switch c.Op {
 	case opProbe:
-		if !f.cfg.Runs.Leads() {
+		if !f.cfg.Leads() {
 			err = apierror.New(admin.KindNotMaster, "it does not work as master now", "")
 		}
 	case opRetry:
 		o.Message, err = f.API.Retry(ctx, c.ref())
 	case opCancel:
-		cancelRun := f.cfg.Runs.Cancel
-		if c.From != "" {
-			cancelRun = f.cfg.Runs.CancelForSlave
-		}
-		o.Message, err = f.cancel(ctx, c.ref(), cancelRun)
+		o.Message, err = f.cancel(ctx, c.ref(), c.From != "")
 	case opAcknowledge:
 		o.Cleared, err = f.API.AcknowledgeMessages(ctx, c.Keys)
 	default:

@@ -6,13 +6,14 @@ import (
 	"io"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
 // failOnlyAttempt delivers an order that may be tried once, and returns what is stored after its failure.
-func (m *master) failOnlyAttempt(id string) storedMessage {
+func (m *master) failOnlyAttempt(id string) kinds.Entry {
 	charge := func(ctx context.Context) error { return m.effect(ctx, "charge", io.EOF) }
 	_ = m.profiler.Workflow("orders", profiler.Attempts(1)).Deliver(m.t.Context(), id, charge)
 	m.must(m.commitChange(m.t.Context()))
@@ -25,7 +26,7 @@ func TestImportedMessagesCountTowardsTheLimitOfGivenUpOnes(t *testing.T) {
 	old, m := newMaster(t), newMaster(t)
 	m.FindLooseEnds(t.Context())
 	for i := range ledger.MaxGivenUp {
-		exported := old.failOnlyAttempt(fmt.Sprint(i)).entry
+		exported := old.failOnlyAttempt(fmt.Sprint(i)).Cached
 		m.must(m.entries.PutInFlight(t.Context(), exported.Key, exported.Value))
 	}
 
@@ -37,7 +38,7 @@ func TestImportedMessagesCountTowardsTheLimitOfGivenUpOnes(t *testing.T) {
 
 func TestImportedMessageIsNotReportedTwiceWhileItRests(t *testing.T) {
 	m := newMaster(t)
-	exported := m.failOnlyAttempt("o-17").entry
+	exported := m.failOnlyAttempt("o-17").Cached
 	m.must(m.cfg.Ledger.Cancel("o-17"))
 	m.must(m.entries.PutInFlight(t.Context(), exported.Key, exported.Value))
 

@@ -151,7 +151,7 @@ func TestCompletedInnerDeliveryIsProgressButNoChange(t *testing.T) {
 		}
 
 		f, _ := m.get("day.csv")
-		known, _ := m.classify(&f.entry, &f.Envelope)
+		known, _ := m.classify(&f)
 		known.Age = 2 * time.Hour
 		for quiet, want := range map[time.Duration]int{time.Minute: 0, time.Hour: 1} {
 			if got := stuck.Classify(&known, time.Now().Add(quiet)).Troubles; len(got) != want {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
@@ -71,7 +72,7 @@ func TestEndOfADeposedMaster(t *testing.T) {
 		left.Repeats, end.State = true, codec.Done
 		change(&left, &end)
 		value, _ := end.MarshalBinary()
-		if got := endedElsewhere(&left, []cache.Entry{{Value: value}}); got != (name == "") {
+		if got := endedElsewhere(&kinds.Entry{Envelope: left}, []cache.Entry{{Value: value}}); got != (name == "") {
 			t.Errorf("with %q the result is %v", name, got)
 		}
 	}

@@ -131,7 +131,7 @@ func TestListNamesTheStepThatFailed(t *testing.T) {
 		}
 		got := m.List(t.Context(), admin.MessageQuery{Limit: 1, Search: steps}).Messages[0]
 		stored, _ := m.get(steps)
-		entry := cacheentry.DescribeEntry(steps, stored.entry.Value, false)
+		entry := cacheentry.DescribeEntry(steps, stored.Cached.Value, false)
 		if got.Step != want || entry.Step != want {
 			t.Errorf("%s is listed with %q and %q, want %q", steps, got.Step, entry.Step, want)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
+	"github.com/interlok-ha/interlok-ha/instance/internal/workflows"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
@@ -32,6 +33,7 @@ type master struct {
 	t        testing.TB
 	profiler *profiler.Profiler
 	steps    *steps.Tracker
+	engine   *runs.Engine
 	lead     func(epoch uint64) // begins a term
 	// slave answers from the copy of the slave.
 	slave *API
@@ -63,6 +65,7 @@ func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 	engine := runs.New(runs.Config{
 		Cache: c, Entries: defaultCache(c), Instance: "a", Master: yes, Other: func() string { return "" },
 	})
+	m.engine = engine
 	records := hooks.Deliveries().(ledger.Keeper).Ledger()
 	m.steps = steps.New(steps.Config{
 		Profiler:   m.profiler,
@@ -71,14 +74,14 @@ func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 		Lease:      func() time.Duration { return time.Hour },
 		Token:      func() string { return "" },
 	})
-	m.API, err = New(Config{
+	m.API, err = newAPI(engine, Config{
 		Ledger:       records,
 		Notices:      hooks.Deliveries().(notices.Keeper).Notices(),
 		TrustedSince: func() uint64 { return 0 },
 
 		MasterConsumers: func() notices.Consumers { return m.cfg.Notices.Consumers() },
 
-		Cache: c, Mirror: hooks, Runs: engine, Status: func() admin.Status { return admin.Status{} },
+		Cache: c, Mirror: hooks, Status: func() admin.Status { return admin.Status{} },
 	})
 	m.must(err)
 	onSlave := m.cfg
@@ -87,8 +90,7 @@ func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 	m.must(err)
 	onSlave.Ledger = onSlave.Mirror.Deliveries().(ledger.Keeper).Ledger()
 	onSlave.Notices = new(notices.Board)
-	onSlave.Runs = runs.New(runs.Config{Cache: slave, Entries: defaultCache(slave), Instance: "b"})
-	m.slave, err = New(onSlave)
+	m.slave, err = newAPI(runs.New(runs.Config{Cache: slave, Entries: defaultCache(slave), Instance: "b"}), onSlave)
 	m.must(err)
 	var running sync.WaitGroup
 	running.Go(func() { _ = c.Run(t.Context()) })
@@ -107,6 +109,14 @@ func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 	}
 	m.lead(1)
 	return m
+}
+
+// newAPI is like New, and connects the API to an engine of workflows as an instance does.
+func newAPI(engine *runs.Engine, cfg Config) (*API, error) {
+	cfg.Engine = engine
+	cfg.Leads = engine.Leads
+	cfg.Runs = workflows.Runs{Engine: engine, Cache: cfg.Cache, Entries: defaultCache(cfg.Cache), Target: cfg.Target}
+	return New(cfg)
 }
 
 func (m *master) must(err error) {
@@ -135,14 +145,14 @@ func (m *master) reportStep(st admin.Step) {
 
 func (m *master) start(workflow, id string) {
 	m.t.Helper()
-	m.must(m.cfg.Runs.Start(m.t.Context(), flowapi.Run{Workflow: workflow, ID: id}))
+	m.must(m.engine.Start(m.t.Context(), flowapi.Run{Workflow: workflow, ID: id}))
 }
 
 // work defines the workflow w, and returns the channel of its tasks.
 func (m *master) work() <-chan flowapi.Task {
 	tasks, work := make(chan flowapi.Task, 10), flowapi.Work{Workflows: []flowapi.Workflow{{Name: "w"}}}
 	go func() {
-		_ = m.cfg.Runs.Work(m.t.Context(), work, func(t flowapi.Task) error {
+		_ = m.engine.Work(m.t.Context(), work, func(t flowapi.Task) error {
 			if t.Type == flowapi.TaskRun {
 				tasks <- t
 			}
@@ -155,10 +165,10 @@ func (m *master) work() <-chan flowapi.Task {
 // step begins a step of a run, and ends it with r if that has an op.
 func (m *master) step(task flowapi.Task, slot string, r flowapi.Report) {
 	m.t.Helper()
-	_, err := m.cfg.Runs.Report(m.t.Context(), flowapi.Report{Attempt: task.Attempt, Op: flowapi.OpBegin, Step: slot})
+	_, err := m.engine.Report(m.t.Context(), flowapi.Report{Attempt: task.Attempt, Op: flowapi.OpBegin, Step: slot})
 	m.must(err)
 	if r.Attempt, r.Step = task.Attempt, slot; r.Op != "" {
-		_, err = m.cfg.Runs.Report(m.t.Context(), r)
+		_, err = m.engine.Report(m.t.Context(), r)
 		m.must(err)
 	}
 }
@@ -209,7 +219,7 @@ func TestRunIsGivenUpRetriedAndCancelled(t *testing.T) {
 	_, err := m.Retry(t.Context(), of)
 	m.refuses(err, admin.KindRefused, "running")
 	m.step(task, "ship#1", flowapi.Report{})
-	_, err = m.cfg.Runs.Report(t.Context(), flowapi.Report{Attempt: task.Attempt, Op: flowapi.OpGiveUp, Error: "no"})
+	_, err = m.engine.Report(t.Context(), flowapi.Report{Attempt: task.Attempt, Op: flowapi.OpGiveUp, Error: "no"})
 	m.must(err)
 	const first = `| 0 started  null| 1 attempt| 1 completed charge#1 "ref"`
 	m.expect(of.ID, "given-up retry"+first+"| 1 in-doubt ship#1| 1 given-up  no")
@@ -253,7 +263,7 @@ func TestParallelStepsThroughATakeover(t *testing.T) {
 	}
 	expect("| 1 in-progress a#1| 1 in-progress b#1")
 
-	m.cfg.Runs.End()
+	m.engine.End()
 	m.cfg.Cache.Release()
 	m.lead(2)
 	const over = "| 1 in-doubt a#1| 1 in-doubt b#1| 1 interrupted"

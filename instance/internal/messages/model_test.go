@@ -123,7 +123,7 @@ func (m *master) playHistory(seed uint64) {
 			ctx = delivery.WithExchange(ctx, new(delivery.Exchange))
 		}
 		_ = m.profiler.Workflow(id).Deliver(ctx, id, saga)
-		if f, _ := m.get(id); n == 0 && f.entry.InFlight && seed%2 == 0 {
+		if f, _ := m.get(id); n == 0 && f.Cached.InFlight && seed%2 == 0 {
 			m.backdate(id, 20*time.Minute)
 		}
 		switch dice.IntN(12) {

@@ -16,14 +16,14 @@ func TestListSelectsTheExactOrderKey(t *testing.T) {
 	m := newMaster(t)
 	tasks := m.work()
 	start := func(id, key string) {
-		m.must(m.cfg.Runs.Start(t.Context(), flowapi.Run{Workflow: "w", ID: id, OrderKey: key}))
+		m.must(m.engine.Start(t.Context(), flowapi.Run{Workflow: "w", ID: id, OrderKey: key}))
 	}
 
 	// This run has the order key "a", but its result contains the JSON text with which the order key "ab" is stored. A
 	// query for "ab" must not find the run.
 	start("done", "a")
 	end := flowapi.Report{Attempt: (<-tasks).Attempt, Op: flowapi.OpComplete, Result: []byte(`{"orderKey":"ab"}`)}
-	_, err := m.cfg.Runs.Report(t.Context(), end)
+	_, err := m.engine.Report(t.Context(), end)
 	m.must(err)
 
 	for id, key := range map[string]string{"1": "a", "2": "a", "3": "ab", "4": "A", "5": odd, "a": ""} {
@@ -59,7 +59,7 @@ func TestShortListCountsOnlyTheRunsOfItsOrderKey(t *testing.T) {
 	m := newMaster(t)
 	for i := range 3000 {
 		run := flowapi.Run{Workflow: "w", ID: fmt.Sprint(i), OrderKey: fmt.Sprint(i % 100)}
-		m.must(m.cfg.Runs.Start(t.Context(), run))
+		m.must(m.engine.Start(t.Context(), run))
 	}
 
 	if got := m.List(t.Context(), admin.MessageQuery{OrderKey: "7", Limit: 1}).Matches; got != 30 {
@@ -71,7 +71,7 @@ func TestRefusedRetryNamesTheFlagThatEndsThePause(t *testing.T) {
 	m := newMaster(t)
 	tasks := m.work()
 	m.start("w", "u-1")
-	_, err := m.cfg.Runs.Report(t.Context(),
+	_, err := m.engine.Report(t.Context(),
 		flowapi.Report{Attempt: (<-tasks).Attempt, Op: flowapi.OpFail, Error: "busy", Ms: 36_000_000})
 	m.must(err)
 
@@ -93,7 +93,7 @@ func TestRefusedRetryNamesTheFlagThatEndsThePause(t *testing.T) {
 func TestRetriesWithMoreWaitForTheLastOne(t *testing.T) {
 	m := newMaster(t)
 	for _, id := range []string{"1", "2", "3"} {
-		m.must(m.cfg.Runs.Start(t.Context(), flowapi.Run{Workflow: "w", ID: id, OrderKey: "k"}))
+		m.must(m.engine.Start(t.Context(), flowapi.Run{Workflow: "w", ID: id, OrderKey: "k"}))
 		_, err := m.Cancel(t.Context(), admin.MessageRef{ID: id})
 		m.must(err)
 	}
@@ -119,12 +119,12 @@ func TestBehindNamesTheChildThatKeepsATurn(t *testing.T) {
 	m := newMaster(t)
 	tasks := m.work()
 	for _, id := range []string{"1", "2"} {
-		m.must(m.cfg.Runs.Start(t.Context(), flowapi.Run{Workflow: "p", ID: id, OrderKey: "k"}))
+		m.must(m.engine.Start(t.Context(), flowapi.Run{Workflow: "p", ID: id, OrderKey: "k"}))
 	}
-	m.must(m.cfg.Runs.Start(t.Context(), flowapi.Run{Workflow: "w", ID: child, Child: true}))
+	m.must(m.engine.Start(t.Context(), flowapi.Run{Workflow: "w", ID: child, Child: true}))
 	begin := flowapi.Report{Attempt: (<-tasks).Attempt, Op: flowapi.OpBegin, Step: "a#1"}
 	begin.RaiseCancelled = true
-	_, err := m.cfg.Runs.Report(t.Context(), begin)
+	_, err := m.engine.Report(t.Context(), begin)
 	m.must(err)
 
 	_, err = m.Cancel(t.Context(), admin.MessageRef{ID: "1"})

@@ -102,11 +102,10 @@ func loneMasterWith(t *testing.T, entries []pinnedEntry) *API {
 	engine := runs.New(runs.Config{Cache: c, Entries: defaultCache(c), Instance: "a"})
 	records := hooks.Deliveries().(ledger.Keeper).Ledger()
 	board := new(notices.Board)
-	a, err := New(Config{
+	a, err := newAPI(engine, Config{
 		Cache:           c,
 		Mirror:          hooks,
 		Ledger:          records,
-		Runs:            engine,
 		Status:          func() admin.Status { return admin.Status{} },
 		TrustedSince:    func() uint64 { return 0 },
 		Notices:         board,

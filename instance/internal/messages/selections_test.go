@@ -45,7 +45,7 @@ func TestSearchCountsTheMessagesWhoseErrorsWereDropped(t *testing.T) {
 	m.charge("dropped", io.EOF)
 
 	e, _ := m.entries.Message("dropped")
-	stored, _ := decode(&e)
+	stored, _ := codec.Decode(e.Value)
 	stored.DropStory()
 	stripped, err := stored.MarshalBinary()
 	m.must(err)

@@ -3,9 +3,8 @@ package messages
 import (
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
-	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
@@ -15,29 +14,32 @@ type selector struct {
 	name string
 	// maySelect is a quick test that is true for each message that the filter selects. The summaries store its result,
 	// so that must not change with time.
-	maySelect func(*cache.Entry, *codec.Envelope) bool
+	maySelect func(*API, *kinds.Entry) bool
 	// selects is the exact test.
-	selects func(*API, *cache.Entry, *codec.Envelope) bool
+	selects func(*API, *kinds.Entry) bool
 	// maxAge is the age beyond which the filter selects no ended message, or 0.
 	maxAge time.Duration
 }
 
 // selectors has the implementation of each filter.
 var selectors = [len(delivery.Filters)]selector{
-	{name: delivery.StateRepeated, maySelect: mayRepeat, selects: (*API).hasRepeated},
+	{name: delivery.StateRepeated, maySelect: (*API).mayRepeat, selects: (*API).hasRepeated},
 	{
 		name:      delivery.StateUnfinished,
-		maySelect: mayBeUnfinished,
+		maySelect: (*API).mayBeUnfinished,
 		selects:   (*API).isUnfinished,
 		maxAge:    stuck.LeftoverTime,
 	},
-	{name: delivery.StateInDoubt, maySelect: mayBeInDoubt, selects: (*API).needsCheck},
+	{name: delivery.StateInDoubt, maySelect: (*API).mayBeInDoubt, selects: (*API).needsCheck},
 }
 
+// mayRepeat is a quick test that is true for each message with repeated steps.
+func (a *API) mayRepeat(m *kinds.Entry) bool { return a.kindOf(m).MayRepeat(m) }
+
 // hasRepeated reports whether a step of the message may have had its effect twice.
-func (a *API) hasRepeated(_ *cache.Entry, m *codec.Envelope) bool {
-	return m.Stage() != record.StageReplaced && len(repeatedStepsOf(m, a.journalWithSetbacks(m))) > 0
+func (a *API) hasRepeated(m *kinds.Entry) bool {
+	return m.Stage() != record.StageReplaced && len(a.kindOf(m).Repeated(m)) > 0
 }
 
 // isUnfinished reports whether anything is wrong with the message.
-func (a *API) isUnfinished(e *cache.Entry, m *codec.Envelope) bool { return len(a.troubles(e, m)) > 0 }
+func (a *API) isUnfinished(m *kinds.Entry) bool { return len(a.troubles(m)) > 0 }

@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
-	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
@@ -44,8 +44,9 @@ func (s *Sweeper) readSources(a *API, now time.Time) {
 
 // hasConsumed reports whether the cache has a delivery of the workflow that is not an HTTP request.
 func (a *API) hasConsumed(workflow string) (found bool) {
+	var m kinds.Entry
 	a.entries.Walk("", func(e *cache.Entry) bool {
-		if m, err := codec.Decode(e.Value); err == nil && m.Workflow == workflow {
+		if m.Read(e) && m.Workflow == workflow {
 			found = m.IsDelivery() && new(m.Record()).Origin() != record.FromRequest
 		}
 		return !found

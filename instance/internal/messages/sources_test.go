@@ -141,7 +141,7 @@ func (m *master) backdate(key string, by time.Duration) {
 	value, err := f.MarshalBinary()
 	m.must(err)
 
-	_, err = m.entries.Write(m.t.Context(), key, value, f.entry.InFlight)
+	_, err = m.entries.Write(m.t.Context(), key, value, f.Cached.InFlight)
 	m.must(err)
 }
 
@@ -221,7 +221,7 @@ func TestRetriedFileMayWaitWhileItsFolderIsConsumed(t *testing.T) {
 		source := call.Source{State: call.Reading, Workflow: c.workflow, Folder: c.folder, Brokers: c.brokers}
 		m.must(consumer.Note(&source))
 		f, _ := m.get("day.csv")
-		if got := m.troubles(&f.entry, &f.Envelope); (len(got) > 0) != c.wantTrouble {
+		if got := m.troubles(&f); (len(got) > 0) != c.wantTrouble {
 			t.Errorf("while %s reads %s, troubles = %v, want any: %v",
 				c.workflow, c.folder+c.brokers, got, c.wantTrouble)
 		}

@@ -48,8 +48,8 @@ func TestPictureOfTheStagesHasTheStatesThatListsPrint(t *testing.T) {
 	for stage, key := range m.fillStages() {
 		f, _ := m.get(key)
 		state := m.show(key, true).State
-		if got := f.Stage(); got != stage || state != listedAs[stage] {
-			t.Errorf("%s is %v and listed as %s, want %v and %s", key, got, state, stage, listedAs[stage])
+		if got := f.Stage(); got != stage || state != f.StateOfStage() {
+			t.Errorf("%s is %v and listed as %s, want %v and %s", key, got, state, stage, f.StateOfStage())
 		}
 
 		box := fmt.Sprintf(`%v["%s (%[1]v)"]`, stage, state)

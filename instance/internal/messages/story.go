@@ -3,11 +3,11 @@ package messages
 import (
 	"fmt"
 
+	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/runs"
 )
 
 // eventMissing stands for attempts or steps that are not stored.
@@ -19,9 +19,9 @@ const droppedLabel = "details were dropped to save memory; raise failover.cache.
 // actTypes maps the outcome of a step or effect ([record.Act]) to the type of the event that shows it. The empty
 // outcome means that none was recorded.
 var actTypes = map[record.Outcome]string{
-	"":               runs.EventInDoubt,
-	record.Completed: runs.EventCompleted,
-	record.Failed:    runs.EventError,
+	"":               admin.EventInDoubt,
+	record.Completed: admin.EventCompleted,
+	record.Failed:    admin.EventError,
 	record.Permanent: "failed-for-good",
 	record.Skipped:   "skipped",
 }
@@ -44,19 +44,19 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 		isLast := a.Number == m.Attempts
 		all = appendAttempt(all, &a, m.Trace.Timings, isLast && m.IsUnderWay())
 
-		end := admin.MessageEvent{Type: runs.EventInterrupted, Attempt: a.Number, Instance: a.Instance}
+		end := admin.MessageEvent{Type: admin.EventInterrupted, Attempt: a.Number, Instance: a.Instance}
 		switch {
 		case isLast && m.Runs:
 			continue
 		case isLast && m.Stage() == record.StageDone:
 			if m.OverruledCancel != 0 {
-				all = append(all, admin.MessageEvent{Type: admin.MessageCancelled, Time: timeOf(m.OverruledCancel)})
+				all = append(all, admin.MessageEvent{Type: admin.MessageCancelled, Time: kinds.TimeOf(m.OverruledCancel)})
 			}
 			end.Type = admin.MessageDone
 			end.Time = changed
 		case a.Error != "":
 			end.Type = admin.MessageFailed
-			end.Time = timeOf(a.Ended)
+			end.Time = kinds.TimeOf(a.Ended)
 			end.Error = a.Error
 		}
 		all = append(all, end)
@@ -71,7 +71,7 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 	case m.Stage() == record.StageCancelled:
 		all = append(all, admin.MessageEvent{Type: admin.MessageCancelled, Time: changed})
 	case m.Kind == record.Delivery && m.InFlight && m.Since == 0:
-		all = append(all, admin.MessageEvent{Type: runs.EventRetried, Time: changed})
+		all = append(all, admin.MessageEvent{Type: admin.EventRetried, Time: changed})
 	}
 	return all
 }
@@ -88,8 +88,12 @@ func dropRedeliveryAdvice(all []admin.MessageEvent) {
 func appendAttempt(
 	all []admin.MessageEvent, a *record.Attempt, timings []record.Timing, goesOn bool,
 ) []admin.MessageEvent {
-	begin := admin.MessageEvent{Type: runs.EventAttempt, Attempt: a.Number, Instance: a.Instance, Time: timeOf(a.Began)}
-	all = append(all, begin)
+	all = append(all, admin.MessageEvent{
+		Type:     admin.EventAttempt,
+		Attempt:  a.Number,
+		Instance: a.Instance,
+		Time:     kinds.TimeOf(a.Began),
+	})
 
 	acts, isWhole := timedActs(a, timings)
 	if a.Omitted > 0 && !isWhole { // there may be more, because a message that is done keeps only some of its effects
@@ -111,7 +115,7 @@ func appendAttempt(
 			row.Label = act.Name + " " + act.ID
 		}
 		if act.Outcome == "" && goesOn {
-			row.Type = eventInProgress
+			row.Type = admin.EventInProgress
 		}
 		all = append(all, row)
 	}

@@ -52,7 +52,7 @@ func (m *master) order(id string, shipment error) {
 }
 
 func (m *master) takeOver(epoch uint64) {
-	m.cfg.Runs.End()
+	m.engine.End()
 	m.cfg.Cache.Release()
 	m.lead(epoch)
 	m.cfg.Ledger.Open()

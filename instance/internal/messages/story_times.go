@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
@@ -17,7 +17,7 @@ type timedAct struct {
 
 // began returns when the act began, or nil if that is not known.
 func (a *timedAct) began() *admin.Time {
-	if timeOf(a.timing.Began/1000) == nil {
+	if kinds.TimeOf(a.timing.Began/1000) == nil {
 		return nil
 	}
 	return &admin.Time{Time: time.UnixMicro(a.timing.Began).UTC()}
@@ -61,7 +61,7 @@ func timedActs(a *record.Attempt, timings []record.Timing) (all []timedAct, isWh
 }
 
 // labelsOf returns the labels of a message as the API has them.
-func labelsOf(m *codec.Envelope) *map[string]string {
+func labelsOf(m *kinds.Entry) *map[string]string {
 	labels := m.Labels()
 	if labels == nil {
 		return nil

@@ -8,10 +8,9 @@ import (
 	"sync"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
-	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/runs"
 )
 
 // A list contains the number of all matches, and the messages that were changed last. Both would require reading the
@@ -48,10 +47,10 @@ type traits struct {
 	mayBeSelected [len(delivery.Filters)]bool
 }
 
-func traitsOf(e *cache.Entry, m *codec.Envelope) traits {
-	t := traits{workflow: m.Workflow, state: stateOf(m), run: !m.IsMessage(), inFlight: e.InFlight}
+func (a *API) traitsOf(m *kinds.Entry) traits {
+	t := traits{workflow: m.Workflow, state: a.kindOf(m).State(m), run: !m.IsMessage(), inFlight: m.Cached.InFlight}
 	for i := range selectors {
-		t.mayBeSelected[i] = selectors[i].maySelect(e, m)
+		t.mayBeSelected[i] = selectors[i].maySelect(a, m)
 	}
 	return t
 }
@@ -66,14 +65,14 @@ func (a *API) summarise(ctx context.Context) (cachetypes.Blocks, []summary) {
 	blocks := a.entries.Blocks()
 	all := make([]summary, len(blocks.Versions))
 	copy(all, s.blocks)
-	var m codec.Envelope // The selectors make it escape, so all entries share it.
+	var m kinds.Entry // The selectors make it escape, so all entries share it.
 	for i, version := range blocks.Versions {
 		if (version == 0 || version != all[i].version) && ctx.Err() == nil {
 			all[i] = summary{version: version}
 			blocks.WalkPlaces(i, nil, func(place byte, e *cache.Entry) {
-				var ok bool
-				if m, ok = decode(e); ok {
-					all[i].add(e, &m)
+				if m.Read(e) {
+					all[i].hasOrderKeys = all[i].hasOrderKeys || a.cfg.Runs.NeedsOrder(&m)
+					all[i].add(a.traitsOf(&m), m.Updated)
 					all[i].labels.add(place, &m)
 				}
 			})
@@ -85,21 +84,18 @@ func (a *API) summarise(ctx context.Context) (cachetypes.Blocks, []summary) {
 	return blocks, all
 }
 
-// add counts the message m of the entry e.
-func (s *summary) add(e *cache.Entry, m *codec.Envelope) {
-	s.hasOrderKeys = s.hasOrderKeys || runs.NeedsOrder(m)
-
-	t := traitsOf(e, m)
+// add counts a message with these traits, which was last changed at the time updated.
+func (s *summary) add(t traits, updated int64) {
 	i := slices.IndexFunc(s.groups, func(g group) bool { return g.traits == t })
 	if i < 0 {
 		i = len(s.groups)
-		s.groups = append(s.groups, group{traits: t, oldest: m.Updated, newest: m.Updated})
+		s.groups = append(s.groups, group{traits: t, oldest: updated, newest: updated})
 	}
 
 	g := &s.groups[i]
 	g.count++
-	g.oldest = min(g.oldest, m.Updated)
-	g.newest = max(g.newest, m.Updated)
+	g.oldest = min(g.oldest, updated)
+	g.newest = max(g.newest, updated)
 }
 
 // estimate is what a summary says about the messages that a filter selects.

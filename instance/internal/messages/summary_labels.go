@@ -4,7 +4,7 @@ import (
 	"hash/maphash"
 	"slices"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
@@ -24,7 +24,7 @@ var labelSeed = maphash.MakeSeed()
 func hashOfLabel(l record.Label) uint32 { return uint32(maphash.Comparable(labelSeed, l)) &^ placeBits }
 
 // add lists the labels of the message m, which has this place in its block.
-func (x *labelIndex) add(place byte, m *codec.Envelope) {
+func (x *labelIndex) add(place byte, m *kinds.Entry) {
 	for _, l := range m.Labels() {
 		*x = append(*x, hashOfLabel(l)|uint32(place))
 	}

@@ -139,7 +139,7 @@ func (a *API) readBlock(keys []string, reports consumers) *block {
 			continue
 		}
 
-		m, v := a.classifyWith(reports, &f.entry, &f.Envelope)
+		m, v := a.classifyWith(reports, &f)
 		now := a.now()
 		b.addVerdict(&m, v, now)
 		if m.Runs || !m.InFlight {
@@ -147,7 +147,7 @@ func (a *API) readBlock(keys []string, reports consumers) *block {
 		}
 
 		switch {
-		case m.Diverged && endedElsewhere(&f.Envelope, a.entries.OrphansOf(f.entry.Key)):
+		case m.Diverged && endedElsewhere(&f, a.entries.OrphansOf(f.Cached.Key)):
 			b.completed = append(b.completed, f.ID)
 		case v.Leftover && m.OwedUndo() == "" && !m.KeepsCheckpoint():
 			takesMemory := len(f.Payload) > 0 || m.Kind == record.Delivery

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/cacheentry"
@@ -13,10 +14,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
-// classify returns what this instance knows about the message m of the entry e, and what is wrong with it. For the run
-// of a workflow both results are empty, because its state says whether it needs an operator.
-func (a *API) classify(e *cache.Entry, m *codec.Envelope) (stuck.Message, stuck.Verdict) {
-	return a.classifyWith(a.cfg.Notices, e, m)
+// classify returns what this instance knows about a message, and what is wrong with it. For the run of a
+// workflow both results are empty, because its state says whether it needs an operator.
+func (a *API) classify(m *kinds.Entry) (stuck.Message, stuck.Verdict) {
+	return a.classifyWith(a.cfg.Notices, m)
 }
 
 // consumers has what the consumers of each workflow have reported; see [notices.Source].
@@ -27,11 +28,12 @@ type consumers interface {
 
 // classifyWith is like classify with the given reports. The Sweeper keeps verdicts, so each fact that this function
 // reads outside the entry has to be covered by premises or by mayRest.
-func (a *API) classifyWith(reports consumers, e *cache.Entry, m *codec.Envelope) (stuck.Message, stuck.Verdict) {
+func (a *API) classifyWith(reports consumers, m *kinds.Entry) (stuck.Message, stuck.Verdict) {
 	if !m.IsMessage() {
 		return stuck.Message{}, stuck.Verdict{}
 	}
 
+	e := &m.Cached
 	known := stuck.Message{Record: m.Record(), InFlight: e.InFlight}
 	known.Age = e.Age + a.clockOffset
 	known.Diverged = e.Orphan != nil
@@ -43,7 +45,7 @@ func (a *API) classifyWith(reports consumers, e *cache.Entry, m *codec.Envelope)
 		known.Acknowledged = a.cfg.Ledger.IsAcknowledged(m.Workflow, e.N)
 	}
 
-	if e.InFlight && a.cfg.Runs.Leads() {
+	if e.InFlight && a.cfg.Leads() {
 		known.Runs = a.cfg.Mirror.Runs(m.ID)
 	} else if e.InFlight { // a slave knows only whether the last attempt began in the present term
 		known.OnSlave = true
@@ -119,20 +121,23 @@ func (a *API) FindLooseEnds(ctx context.Context) {
 
 // mayBeUnfinished is a quick test that is true for each message for which [stuck.Classify] may find something wrong.
 // Its result does not change with time.
-func mayBeUnfinished(e *cache.Entry, m *codec.Envelope) bool {
+func (*API) mayBeUnfinished(m *kinds.Entry) bool {
 	if !m.IsDelivery() {
-		return e.InFlight && m.IsMessage()
+		return m.Cached.InFlight && m.IsMessage()
 	}
-	mayKeepFailing := m.State == codec.Failed && m.Attempts >= stuck.StallTries
-	mayStall := e.InFlight || mayKeepFailing
-	return mayStall || codec.IsDropped(e.Value) || m.HasLooseEnd()
+
+	stage := m.Stage()
+	hasFailed := !stage.IsInFlight() && stage != record.StageDone
+	mayKeepFailing := hasFailed && m.Attempts >= stuck.StallTries
+	mayStall := m.Cached.InFlight || mayKeepFailing
+	return mayStall || codec.IsDropped(m.Cached.Value) || m.HasLooseEnd()
 }
 
 // troubles returns what is wrong with a message, the most severe first.
-func (a *API) troubles(e *cache.Entry, m *codec.Envelope) []stuck.Trouble {
-	if !mayBeUnfinished(e, m) {
+func (a *API) troubles(m *kinds.Entry) []stuck.Trouble {
+	if !a.mayBeUnfinished(m) {
 		return nil
 	}
-	_, v := a.classify(e, m)
+	_, v := a.classify(m)
 	return v.Troubles
 }

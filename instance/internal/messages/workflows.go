@@ -8,9 +8,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/runs"
 )
 
 // A count of all messages is reused for a time that grows with the cache: reusePerEntry for each of its entries. That
@@ -48,7 +47,7 @@ func (t tally) add(of traits, word string, n int) {
 // time.
 func (a *API) countAll(ctx context.Context) tally {
 	t := tally{runs: map[string]map[string]int{}, hooks: map[string]map[string]int{}}
-	for _, name := range a.cfg.Runs.Scheduled() {
+	for _, name := range a.cfg.Engine.Scheduled() {
 		t.runs[name] = map[string]int{}
 	}
 
@@ -61,13 +60,12 @@ func (a *API) countAll(ctx context.Context) tally {
 		}
 	}
 
+	var m kinds.Entry
 	a.entries.WalkInFlight("", func(e *cache.Entry) bool {
-		if m, ok := decode(e); ok {
-			of := traitsOf(e, &m)
+		if m.Read(e) {
+			of := a.traitsOf(&m)
 			t.add(of, of.state, 1)
-			if _, h, isRun := runs.HeaderOf(&m); isRun {
-				t.add(of, a.cfg.Runs.PhaseOf(&m, &h), 1)
-			}
+			t.add(of, a.cfg.Runs.Phase(&m), 1)
 		}
 		return true
 	})
@@ -103,24 +101,20 @@ func (a *API) Workflows(ctx context.Context, reuse bool) (admin.WorkflowList, er
 	counts, age := a.count(ctx, reuse)
 	l.AgeMs = age.Milliseconds()
 
-	defined := a.cfg.Runs.Defined()
+	defined := a.cfg.Engine.Defined()
 	names := slices.AppendSeq(slices.Collect(maps.Keys(counts.runs)), maps.Keys(defined))
 	names = slices.AppendSeq(names, maps.Keys(counts.hooks))
 	slices.Sort(names)
 
 	for _, name := range slices.Compact(names) {
-		due := a.cfg.Runs.DueOf(name)
 		w := admin.WorkflowSummary{
 			Name:      name,
 			Counts:    map[string]int{},
-			Cron:      due.Cron,
-			Zone:      due.Zone,
-			NextDue:   timeOf(due.Next.UnixMilli()),
 			NoProgram: defined != nil && !defined[name] && counts.runs[name] != nil,
 		}
-		w.ScheduleWarning = flowapi.Workflow{Cron: due.Cron}.ScheduleWarning()
+		a.cfg.Runs.DescribeWorkflow(&w)
 
-		for _, word := range slices.Concat(flowapi.States(), flowapi.Phases()) {
+		for word := range w.Counts {
 			w.Counts[word] = counts.runs[name][word]
 		}
 		for state, n := range counts.hooks[name] {

@@ -1,8 +1,6 @@
 package messages
 
-import (
-	"testing"
-)
+import "testing"
 
 func TestOnlyThoseWhoPollReuseACount(t *testing.T) {
 	m := newMaster(t)

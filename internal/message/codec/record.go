@@ -58,7 +58,7 @@ func (m *Envelope) readReport(r *record.Record) {
 
 	m.inferJournal(r)
 	r.Report = &record.Report{
-		Steps:    m.reportedSteps(),
+		Steps:    m.ListedSteps(),
 		Payload:  m.Payload,
 		Digests:  m.Digests,
 		Parcels:  m.Parcels,

@@ -65,10 +65,10 @@ func (m *Envelope) Open() []Step {
 }
 
 // Unsettled reports whether a producer has failed or was cut off, and was not retried with success.
-func (m *Envelope) Unsettled() bool { return record.IsUnsettled(m.reportedSteps()) }
+func (m *Envelope) Unsettled() bool { return record.IsUnsettled(m.ListedSteps()) }
 
-// reportedSteps converts the steps of a reported message or a parcel.
-func (m *Envelope) reportedSteps() (steps []record.Step) {
+// ListedSteps returns all steps that the envelope lists. Those of a delivery include its effects.
+func (m *Envelope) ListedSteps() (steps []record.Step) {
 	for _, s := range m.Steps {
 		step := record.Step{Name: s.Name, Kind: s.Kind.String(), Outcome: s.Phase.outcome(), Attempt: s.Attempt}
 		steps = append(steps, step)

@@ -1,4 +1,4 @@
-package messages
+package workflows
 
 import (
 	"slices"

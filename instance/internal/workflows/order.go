@@ -1,12 +1,22 @@
-package messages
+package workflows
 
 import (
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/runs"
 )
+
+// NeedsOrder reports whether an entry is a run that has an order key, and is not done.
+func (Runs) NeedsOrder(m *kinds.Entry) bool { return runs.NeedsOrder(&m.Envelope) }
+
+// MatchOrderKey returns a test for the runs with this order key.
+func (Runs) MatchOrderKey(key string) func(*kinds.Entry) bool {
+	matcher := runs.MatchOrderKey(key)
+	return func(m *kinds.Entry) bool { return matcher.Matches(&m.Envelope) }
+}
 
 // hasLostTurn reports whether a retry would put a run behind all others with its order key.
 func hasLostTurn(h *runs.Header) bool {

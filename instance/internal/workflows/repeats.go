@@ -1,55 +1,46 @@
-package messages
+package workflows
 
 import (
 	"bytes"
 	"slices"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/runs"
 )
 
-// maxRepeated limits how many repeated steps of a run are named.
-const maxRepeated = 32
+// Repeated derives the steps that may have had their effect twice from the journal.
+func (k Runs) Repeated(m *kinds.Entry) []string { return repeatedStepsOf(m, k.journalWithSetbacks(m)) }
 
-// journalWithSetbacks returns the events of a durable workflow's run, if a step of it may have failed or been
-// interrupted. It returns nil for any other run or message.
-func (a *API) journalWithSetbacks(m *codec.Envelope) []runs.Event {
-	if m.IsMessage() {
-		return nil
-	}
-	if lines := runs.PeekJournal(m, a.entries.Blocks); lines.MayHaveSetback() {
+// MayRepeat is a quick test that is true for each run with repeated steps.
+func (Runs) MayRepeat(m *kinds.Entry) bool {
+	// If a part of the journal is stored in separate pages, the record alone cannot rule a repetition out.
+	return bytes.Contains(m.Payload, []byte(`"pages":`)) || runs.Lines(m.Payload).MayHaveSetback()
+}
+
+// journalWithSetbacks returns the events of a run if a step of it may have failed or been interrupted, or else nil.
+func (k Runs) journalWithSetbacks(m *kinds.Entry) []runs.Event {
+	if lines := runs.PeekJournal(&m.Envelope, k.Entries.Blocks); lines.MayHaveSetback() {
 		return lines.Events()
 	}
 	return nil
 }
 
-// repeatedStepsOf returns the names of the steps that may have had their effect twice. The hooks store these names with
-// the message. For a run they are derived from its journal.
-func repeatedStepsOf(m *codec.Envelope, journal []runs.Event) []string {
+// repeatedStepsOf is like [Runs.Repeated], given the result of journalWithSetbacks.
+func repeatedStepsOf(m *kinds.Entry, journal []runs.Event) []string {
 	if journal == nil {
 		return m.Repeated
 	}
 	return repeatsInJournal(journal, m.Open())
 }
 
-// mayRepeat is a quick test that is true for each message with repeated steps.
-func mayRepeat(_ *cache.Entry, m *codec.Envelope) bool {
-	if m.IsMessage() {
-		return len(m.Repeated) > 0
-	}
-
-	// If a part of the journal is stored in separate pages, the record alone cannot rule a repetition out.
-	return bytes.Contains(m.Payload, []byte(`"pages":`)) || runs.Lines(m.Payload).MayHaveSetback()
-}
-
 // repeatsInJournal returns the names of the steps of a run that have begun again.
 func repeatsInJournal(events []runs.Event, open []codec.Step) (names []string) {
 	add := func(slot string) {
-		if name := stepName(slot); len(names) < maxRepeated && !slices.Contains(names, name) {
+		if name := stepName(slot); len(names) < record.MaxRepeated && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
