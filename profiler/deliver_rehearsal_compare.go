@@ -82,7 +82,7 @@ func (a *attempt) endOfRun(result error) *runEnd {
 
 	if a.exchange != nil {
 		end.reply = a.exchange.Reply
-		if whole := a.exchange.Rehearsal.WholeReply; whole != nil && outcomeOf(result) != call.Failed {
+		if whole := a.exchange.WholeReply; whole != nil && outcomeOf(result) != call.Failed {
 			end.reply = whole(end.reply)
 		}
 		end.reply.Body = bytes.Clone(end.reply.Body) // The adapter may reuse its buffer in the next run.

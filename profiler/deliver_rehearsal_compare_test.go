@@ -90,7 +90,7 @@ func TestRehearsalWarnsOfAnotherOutcome(t *testing.T) {
 
 func TestRehearsalWarnsOfAnotherResponseInTheSameBuffer(t *testing.T) {
 	onStage(t, func(s *stage) {
-		exchange := &delivery.Exchange{Rehearsal: delivery.Rehearsal{MayRestart: true}}
+		exchange := &delivery.Exchange{MayRestart: true}
 		ctx := delivery.WithExchange(s.Context(), exchange)
 		err := s.profiler.Workflow("orders").Deliver(ctx, "o-17", func(ctx context.Context) error {
 			exchange.Reply.Body = fmt.Append(exchange.Reply.Body[:0], "user-", s.runs.Add(1))

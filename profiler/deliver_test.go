@@ -571,7 +571,7 @@ func TestFailuresAndBodiesGoBeforeIDs(t *testing.T) {
 
 	for id, size := range map[string]int{"o-0": 0, "o-1": 1000} {
 		x := request(id, nil)
-		if r := x.Reply; !x.Replayed || string(r.Head) != "201" || len(r.Body) != size || r.Cut != (size == 0) {
+		if r := x.Stored; !x.Replayed || string(r.Head) != "201" || len(r.Body) != size || r.Cut != (size == 0) {
 			t.Errorf("%s: replayed %v, head %q, %d bytes of body, cut %v", id, x.Replayed, r.Head, len(r.Body), r.Cut)
 		}
 	}

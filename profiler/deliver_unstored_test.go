@@ -79,7 +79,7 @@ func TestRulesOfUnstoredResults(t *testing.T) {
 		for _, handle := range []func(context.Context) error{lossy, r.never} {
 			x := &delivery.Exchange{Fingerprint: "a", Reply: delivery.Reply{Head: []byte("200")}}
 			r.equal(profiler.IsPermanent(r.exchange(x, handle)), true)
-			r.equal(x.SetAside && len(x.Reply.Head) == 0, true)
+			r.equal(x.Replayed && x.SetAside && len(x.Stored.Head) == 0, true)
 		}
 	})
 

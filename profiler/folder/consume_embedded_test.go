@@ -7,7 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/ha"
 	"github.com/interlok-ha/interlok-ha/ha/hatest"
-	"github.com/interlok-ha/interlok-ha/profiler/internal/consumer"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/adapter"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -16,7 +16,7 @@ func TestEmbeddedConsumerOpensOnlyDuringATerm(t *testing.T) {
 	system.MostlyWaits(t)
 	c := hatest.New(t, 2, ha.Config{Lease: 2 * time.Second}, nil)
 	open := func(i *hatest.Instance) error {
-		_, err := consumer.Open(t.Context(), "test", i.Profiler().Workflow("orders"))
+		_, err := adapter.Open(t.Context(), "test", i.Profiler().Workflow("orders"))
 		return err
 	}
 	wantRefusal := func(i *hatest.Instance) {

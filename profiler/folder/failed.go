@@ -10,7 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/host/timing"
 	"github.com/interlok-ha/interlok-ha/internal/message/notices"
-	"github.com/interlok-ha/interlok-ha/profiler/internal/consumer"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/adapter"
 )
 
 const (
@@ -30,7 +30,7 @@ const (
 type failedFiles struct {
 	tree    *tree
 	pattern string
-	source  *consumer.Source
+	source  *adapter.Source
 
 	// files has what the latest reading has found, by the hashes.
 	files map[string]failedFile
@@ -53,7 +53,7 @@ type failedFile struct {
 
 func (f *failedFiles) run(ctx context.Context) {
 	// The first pause lets the consumer register with the instance.
-	for pause := pollInterval; timing.Sleep(ctx, pause); pause = consumer.CheckInterval {
+	for pause := pollInterval; timing.Sleep(ctx, pause); pause = adapter.CheckInterval {
 		f.refresh(ctx)
 		f.report(ctx)
 	}
@@ -153,7 +153,7 @@ func (f *failedFiles) report(ctx context.Context) {
 	}
 
 	files := f.count(reported)
-	err = f.source.ReportFailedFiles(ctx, files)
+	err = f.source.ReportFailedFiles(ctx, files.Count, files.Newest, files.Entered)
 	f.isShown = files.Count > 0 || err != nil
 }
 

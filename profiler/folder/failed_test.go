@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
-	"github.com/interlok-ha/interlok-ha/profiler/internal/consumer"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/adapter"
 )
 
 // refuseBad is a handler that fails permanently for the content "bad", and with an ordinary error for "closed".
@@ -59,7 +59,7 @@ func TestFailedFileIsCountedUntilItsRetry(t *testing.T) {
 
 		r.must(os.WriteFile(r.only("error/*/a"), []byte("good"), 0o666))
 		r.retry("a")
-		r.pass(rereadTime + consumer.CheckInterval)
+		r.pass(rereadTime + adapter.CheckInterval)
 		r.wantFiles("done/HASH/a")
 		r.wantFailed(0, "")
 	})
@@ -75,7 +75,7 @@ func TestGivenUpFileIsCountedOnlyAfterItsCancel(t *testing.T) {
 		r.wantFailed(0, "")
 
 		r.must(r.ledger.Cancel("a@" + filepath.Base(r.only("error/*"))))
-		r.pass(consumer.CheckInterval)
+		r.pass(adapter.CheckInterval)
 		r.wantFailed(1, "a")
 	})
 }
@@ -122,7 +122,7 @@ func TestNewFailedFileIsCountedBeforeTheNextFullReading(t *testing.T) {
 		// The real clock may not have advanced since the first file.
 		r.putFailed("b", time.Now())
 		r.must(os.Chtimes(r.path("error"), time.Now(), time.Now()))
-		r.pass(consumer.CheckInterval)
+		r.pass(adapter.CheckInterval)
 		r.wantFailed(2, "b")
 	})
 }

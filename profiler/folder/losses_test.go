@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/profiler/internal/consumer"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/adapter"
 )
 
 func TestFileThatChangesAfterItIsDoneIsReportedOnce(t *testing.T) {
@@ -80,8 +80,8 @@ func TestAdviceKeepsItsRemedyAndEndsAfterADay(t *testing.T) {
 		l.report(place{folder: inFolder, name: strings.Repeat("x", maxName)}, "has grown", uploadRemedy)
 
 		r.pass(adviceTime - time.Second)
-		if got := l.advice(); len(got.Cause+got.Remedy) > consumer.MaxAdvice || got.Remedy != uploadRemedy {
-			r.Errorf("advice = %q, want the remedy within %d bytes", got, consumer.MaxAdvice)
+		if got := l.advice(); len(got.Cause+got.Remedy) > adapter.MaxAdvice || got.Remedy != uploadRemedy {
+			r.Errorf("advice = %q, want the remedy within %d bytes", got, adapter.MaxAdvice)
 		}
 		r.pass(time.Second)
 		if got := l.advice(); got.Cause != "" {

@@ -14,26 +14,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/adapter/adaptertest"
 )
 
 // patience is how long a test waits for something that has to happen.
 const patience = 20 * time.Second
 
-// keeper is a plugin that gives a profiler its ledger.
-type keeper struct{ ledger *ledger.Ledger }
-
-func (keeper) Observe([]profiler.Event) {}
-
-func (k keeper) Ledger() *ledger.Ledger { return k.ledger }
-
 // outage is a client and a broker. While cut is true, each produce request breaks its connection and is
 // lost.
 type outage struct {
 	t      *testing.T
-	ledger *ledger.Ledger
+	master *adaptertest.Master
 	p      *profiler.Profiler
 	broker *kfake.Cluster
 	cl     *kgo.Client
@@ -43,9 +35,9 @@ type outage struct {
 
 func newOutage(t *testing.T, opts ...kgo.Opt) *outage {
 	t.Helper()
-	o := &outage{t: t, ledger: ledger.New(new(memory.Cluster).Promote(false)), broker: cluster(t)}
+	o := &outage{t: t, master: adaptertest.NewMaster(), broker: cluster(t)}
 	var err error
-	if o.p, err = profiler.New(profiler.Config{Plugins: []profiler.Plugin{keeper{o.ledger}}}); err != nil {
+	if o.p, err = profiler.New(profiler.Config{Plugins: []profiler.Plugin{o.master}}); err != nil {
 		t.Fatal(err)
 	}
 	o.cut.Store(true)
@@ -94,7 +86,7 @@ func (o *outage) produce(ctx context.Context, records ...*kgo.Record) call {
 		defer span.End(nil)
 		done <- Produce(ctx, o.p.Producer("publish", profiler.Fence()), o.cl, records...)
 	}()
-	return call{func() { _ = o.ledger.Cancel(id) }, done}
+	return call{func() { _ = o.master.Ledger().Cancel(id) }, done}
 }
 
 // other produces a record without a fence.
@@ -237,7 +229,7 @@ func TestCancelledCallerWaitsUntilTheLeaseEnds(t *testing.T) {
 	late := o.produce(ctx, record("late"))
 	o.retried(1)
 	cancel()
-	o.ledger.End()
+	o.master.Ledger().End()
 	o.returns(late, context.Canceled)
 }
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/adapter"
 )
 
 // NewHook returns a hook for kgo.WithHooks that reports each produced record as the given step, usually a
@@ -63,9 +63,9 @@ type pendingRecordKey struct{}
 
 // pendingRecord is the hook's state for a Kafka record that is not delivered yet and has not failed.
 type pendingRecord struct {
-	record *kgo.Record
-	span   profiler.Span
-	send   *delivery.Send
+	record  *kgo.Record
+	span    profiler.Span
+	endSend func(error)
 
 	// original is the record's context before the hook changed it.
 	original context.Context
@@ -84,9 +84,9 @@ func (h *hook) OnProduceRecordBuffered(r *kgo.Record) {
 	}
 
 	pending := &pendingRecord{record: r, original: r.Context, topic: r.Topic}
-	pending.send = delivery.BeginSend(pending.original, h.flushClients)
+	pending.endSend = adapter.BeginSend(pending.original, h.flushClients)
 	ctx := context.WithValue(pending.original, pendingRecordKey{}, pending)
-	r.Context, pending.span, pending.refusal = h.step.Begin(delivery.WithoutProducerCheck(ctx), "")
+	r.Context, pending.span, pending.refusal = h.step.Begin(adapter.WithoutProducerCheck(ctx), "")
 
 	// The client looks only at the context of a batch's first record, but it rejects every record without a topic.
 	if pending.refusal != nil {
@@ -111,5 +111,5 @@ func (h *hook) OnProduceRecordUnbuffered(r *kgo.Record, err error) {
 		r.Topic = pending.topic
 	}
 	pending.span.End(&err)
-	pending.send.End(cmp.Or(pending.refusal, err))
+	pending.endSend(cmp.Or(pending.refusal, err))
 }

@@ -9,8 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	"github.com/interlok-ha/interlok-ha/internal/host/timing"
-	"github.com/interlok-ha/interlok-ha/profiler/internal/consumer"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/adapter"
 )
 
 // Kafka ends each transaction with a marker, which takes an offset but is not returned to the consumer. Neither are the
@@ -45,8 +44,8 @@ func (p *partition) hasTail() bool {
 }
 
 func (r *reader) passMarkersRegularly(ctx context.Context) {
-	for timing.Sleep(ctx, commitInterval) {
-		r.passMarkers(ctx, consumer.CheckTimeout)
+	for adapter.Sleep(ctx, commitInterval) {
+		r.passMarkers(ctx, adapter.CheckTimeout)
 	}
 }
 

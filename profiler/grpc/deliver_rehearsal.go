@@ -14,8 +14,8 @@ import (
 // and only the metadata of the last run reaches the client.
 
 // invoke calls the method.
-func (c *call) invoke(ctx context.Context) (reply any, _ error) {
-	if c.exchange.Rehearsal.Run == 0 {
+func (c *call) invoke(ctx context.Context, isRehearsed bool) (reply any, _ error) {
+	if !isRehearsed {
 		return c.handler(c.header.hold(ctx), c.request)
 	}
 

@@ -1,6 +1,7 @@
 package grpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -14,7 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/adapter"
 )
 
 // This file stores a final answer, and sends it again. The head has the code. The body is a google.protobuf.Any with
@@ -54,13 +55,13 @@ func (e shownError) Unwrap() error              { return e.error }
 func (e shownError) GRPCStatus() *status.Status { return e.status }
 
 // storedReply returns the method's answer as it is stored. It has no body if the answer cannot be marshalled.
-func (c *call) storedReply() delivery.Reply {
+func (c *call) storedReply() adapter.Reply {
 	answer := messageOf(c.reply)
 	if c.err != nil {
 		answer = status.Convert(c.err).Proto()
 	}
 
-	stored := delivery.Reply{Head: delivery.Head(int(status.Code(c.err)), nil)}
+	stored := adapter.Reply{Status: int(status.Code(c.err))}
 	if packed, err := anypb.New(answer); err == nil {
 		stored.Body, _ = proto.Marshal(packed) // An Any from anypb.New is valid.
 	}
@@ -70,11 +71,10 @@ func (c *call) storedReply() delivery.Reply {
 // replay returns the stored answer of a call that is done, or else has failed for good. Without the body it returns an
 // error, because a client would take an empty reply for a real one.
 func (c *call) replay(ctx context.Context, isDone bool) (any, error) {
-	stored := c.exchange.Reply
-	number, _, _ := delivery.SplitHead(stored.Head) // A record without a head has no body either.
+	stored := cmp.Or(c.outcome.Stored, new(adapter.Reply))
 
 	setTrailer(ctx, "idempotent-replayed", "true")
-	code := codes.Code(number)
+	code := codes.Code(stored.Status)
 	answer := unpack(stored.Body)
 	if answer != nil && code == codes.OK {
 		return answer, nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -159,8 +160,8 @@ func TestStoredFormsNeverChange(t *testing.T) {
 
 	c := call{reply: wrapperspb.String("r-1")}
 	stored := c.storedReply()
-	profilertest.Equal(t, []string{string(stored.Head), string(stored.Body)},
-		"0\r\n\r\n",
+	profilertest.Equal(t, []string{strconv.Itoa(stored.Status), string(stored.Body)},
+		"0",
 		"\n/type.googleapis.com/google.protobuf.StringValue\x12\x05\n\x03r-1")
 }
 

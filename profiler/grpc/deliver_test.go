@@ -29,8 +29,8 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/adapter"
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
 )
 
@@ -302,17 +302,16 @@ func TestReplyWaitsForItsParts(t *testing.T) {
 
 func TestReplayWithoutABodyIsAnError(t *testing.T) {
 	for _, c := range []struct {
-		head   string
+		stored *adapter.Reply
 		isDone bool
 		want   codes.Code
 	}{
-		{"0\r\n\r\n", true, codes.AlreadyExists},
-		{"5\r\n\r\n", false, codes.NotFound},
-		{"", true, codes.AlreadyExists},
-		{"", false, codes.FailedPrecondition},
+		{&adapter.Reply{Status: 0}, true, codes.AlreadyExists},
+		{&adapter.Reply{Status: 5}, false, codes.NotFound},
+		{nil, true, codes.AlreadyExists},
+		{nil, false, codes.FailedPrecondition},
 	} {
-		archived := &delivery.Exchange{Reply: delivery.Reply{Head: []byte(c.head)}}
-		repetition := call{exchange: archived}
+		repetition := call{outcome: adapter.Outcome{Stored: c.stored}}
 		_, err := repetition.replay(t.Context(), c.isDone)
 		wantCode(t, err, c.want)
 	}

@@ -23,7 +23,7 @@ var (
 
 // refusalOf returns the middleware's own response for a result of Deliver, or nil if the client gets the present or the
 // stored response of the handler. handled says whether the handler was called.
-func (m *middleware) refusalOf(err error, exchange *delivery.Exchange, handled bool) *refusal {
+func (m *middleware) refusalOf(err error, outcome delivery.Outcome, handled bool) *refusal {
 	_, busy := errors.AsType[*profiler.DuplicateError](err)
 	switch {
 	case err == nil:
@@ -37,11 +37,11 @@ func (m *middleware) refusalOf(err error, exchange *delivery.Exchange, handled b
 		return &refusal{http.StatusUnprocessableEntity, "an operator has cancelled the request with this key"}
 	case busy:
 		return inProgress
-	case exchange.Replayed && exchange.SetAside && len(exchange.Reply.Head) == 0:
+	case outcome.Replayed && outcome.SetAside && len(outcome.Stored.Head) == 0:
 		return &refusal{http.StatusServiceUnavailable, "the request waits for an operator; send it again later"}
-	case exchange.Replayed && len(exchange.Reply.Head) == 0:
+	case outcome.Replayed && len(outcome.Stored.Head) == 0:
 		return &refusal{http.StatusUnprocessableEntity, "the request with this idempotency key has failed for good"}
-	case exchange.Replayed, handled:
+	case outcome.Replayed, handled:
 		return nil
 	}
 	return m.unavailable(err)

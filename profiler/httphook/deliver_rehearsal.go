@@ -16,13 +16,13 @@ import (
 // In a rehearsal the handler runs several times for one request. Each run has to find the request, the response and the
 // router as the first one did.
 
-// rehearsalOf says whether a handler that writes to rec can begin again.
-func rehearsalOf(rec *recorder) delivery.Rehearsal {
+// whyNoRestart returns why a handler that writes to rec cannot begin again, or "" if it can.
+func whyNoRestart(rec *recorder) string {
 	if rec.gin != nil {
-		return delivery.Rehearsal{WhyNot: "Gin runs its handlers only once for a request; " +
-			"put the middleware around the engine"}
+		return "Gin runs its handlers only once for a request; " +
+			"put the middleware around the engine"
 	}
-	return delivery.Rehearsal{MayRestart: true, WholeReply: rec.wholeReply}
+	return ""
 }
 
 // wholeReply adds the cookies and a large body to a stored reply, so that a rehearsal compares those too.

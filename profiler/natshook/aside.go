@@ -10,9 +10,8 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/interlok-ha/interlok-ha/internal/host/timing"
 	"github.com/interlok-ha/interlok-ha/profiler"
-	"github.com/interlok-ha/interlok-ha/profiler/internal/consumer"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/adapter"
 )
 
 // This file parks the messages that the cluster has set aside for an operator, because they have used up their
@@ -120,7 +119,7 @@ func (r *reader) park(ctx context.Context, m message, id string, last outcome) o
 		}
 
 		m.slot.release()
-		goesOn := timing.Sleep(ctx, consumer.CheckInterval)
+		goesOn := adapter.Sleep(ctx, adapter.CheckInterval)
 		if !r.parking.has(m.meta) || (last.isReused() && r.isDeleted(ctx, m)) {
 			return outcome{err: errSuperseded}
 		}
@@ -134,7 +133,7 @@ func (r *reader) park(ctx context.Context, m message, id string, last outcome) o
 
 // streamKeepsTerminated reports whether the stream is known to keep a message that its consumer has terminated.
 func (r *reader) streamKeepsTerminated(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, consumer.CheckTimeout)
+	ctx, cancel := context.WithTimeout(ctx, adapter.CheckTimeout)
 	defer cancel()
 
 	stream, err := r.durable.js.Stream(ctx, r.durable.stream)

@@ -11,8 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/interlok-ha/interlok-ha/internal/host/timing"
-	"github.com/interlok-ha/interlok-ha/profiler/internal/consumer"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/adapter"
 )
 
 // This file disconnects from a dead server to which the program goes on publishing. Once the socket's buffer is full,
@@ -22,7 +21,7 @@ import (
 // blockedTimeout is how long the server may show no sign of life before a blocked write is ended. It is longer than
 // pingTimeout, because a busy consumer may receive something only at each check. So a part of the silence may have
 // passed before the server has stopped.
-const blockedTimeout = pingTimeout + consumer.CheckInterval
+const blockedTimeout = pingTimeout + adapter.CheckInterval
 
 // endBlockedWrites records the signs of life of the server, and closes the socket whenever the connection is blocked
 // after a silence of timeout. It returns when ctx has ended, and the connection is not blocked. socket is the present
@@ -50,7 +49,7 @@ func endBlockedWrites(
 			if hasSlowWriteSucceeded(time.Since(askedAt), interval, conn.Opts.FlusherTimeout) {
 				server.note()
 			}
-			timing.Sleep(ctx, interval)
+			adapter.Sleep(ctx, interval)
 		case <-time.After(interval):
 		}
 

@@ -8,8 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
-	"github.com/interlok-ha/interlok-ha/profiler/internal/consumer"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/adapter"
 )
 
 // filter contains the subjects that a consumer selects, sorted.
@@ -60,28 +59,28 @@ func (f filter) coversStream(c *jetstream.StreamConfig) bool {
 
 // compareFilters logs that the filter on the server differs from the program's, if it does, and returns advice for the
 // status. A program without a filter gets no advice, because it may leave the consumer's settings to an operator.
-func (d *durable) compareFilters(actual filter) consumer.Advice {
+func (d *durable) compareFilters(actual filter) adapter.Advice {
 	wanted := filterOf(&d.config)
 	if slices.Equal(wanted, actual) {
-		return consumer.Advice{}
+		return adapter.Advice{}
 	}
 
-	command := "nats consumer edit " + shell.Words(d.stream, d.config.Durable)
+	command := "nats consumer edit " + adapter.ShellWords(d.stream, d.config.Durable)
 	for _, subject := range wanted {
-		command += " --filter " + shell.Quote(subject)
+		command += " --filter " + adapter.ShellWords(subject)
 	}
 	d.log.Warn("natshook: the consumer's filter on the server applies, and differs from the program's",
 		"server", actual, "program", wanted, "command", command)
 
 	if d.config.FilterSubject == "" && len(d.config.FilterSubjects) == 0 {
-		return consumer.Advice{}
+		return adapter.Advice{}
 	}
 
 	// The status cuts and quotes the advice, which must not change the command.
 	cause := fmt.Sprintf("%s has the filter %v, but the program has %v", d, actual, wanted)
-	fits := len(cause+"; correct the program, or run "+command) <= consumer.MaxAdvice
+	fits := len(cause+"; correct the program, or run "+command) <= adapter.MaxAdvice
 	if fits && strconv.Quote(command) == `"`+command+`"` {
-		return consumer.Advice{Cause: cause, Remedy: command}
+		return adapter.Advice{Cause: cause, Remedy: command}
 	}
 
 	cause = d.String() + " has another filter than the program, whose log has both, and the command that edits the " +
@@ -89,5 +88,5 @@ func (d *durable) compareFilters(actual filter) consumer.Advice {
 	if unread := slices.DeleteFunc(slices.Clone(wanted), actual.covers); len(unread) > 0 {
 		cause += fmt.Sprintf("; it does not read %v", unread)
 	}
-	return consumer.Advice{Cause: cause}
+	return adapter.Advice{Cause: cause}
 }

@@ -9,10 +9,8 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/interlok-ha/interlok-ha/internal/host/timing"
-	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
-	"github.com/interlok-ha/interlok-ha/profiler/internal/consumer"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/adapter"
 )
 
 // maxRefusals is how often Consume tries a message that the cluster refuses, before it returns the message to the
@@ -40,7 +38,7 @@ type outcome struct {
 }
 
 // isReused reports whether the message's id is known with another subject or payload.
-func (o outcome) isReused() bool { return errors.Is(o.err, delivery.ErrDiffers) }
+func (o outcome) isReused() bool { return errors.Is(o.err, adapter.ErrDiffers) }
 
 // awaitsOperator reports whether the message has to be parked.
 func (o outcome) awaitsOperator() bool { return o.isSetAside || o.isReused() }
@@ -70,7 +68,7 @@ func (m message) keepInProgress() (release func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var keeper sync.WaitGroup
 	keeper.Go(func() {
-		for timing.Sleep(ctx, interval) {
+		for adapter.Sleep(ctx, interval) {
 			_ = m.InProgress() // If this is lost, Deliver refuses the second delivery.
 		}
 	})
@@ -83,7 +81,7 @@ func (m message) keepInProgress() (release func()) {
 
 // handle delivers a message to the workflow, and answers the server.
 func (r *reader) handle(ctx context.Context, m message) {
-	id := consumer.ID(r.workflow, m.Msg, r.ID, m.defaultID)
+	id := adapter.ID(r.workflow, m.Msg, r.ID, m.defaultID)
 	log := r.workflow.Log
 
 	last := r.deliver(ctx, m, id)
@@ -95,7 +93,7 @@ func (r *reader) handle(ctx context.Context, m message) {
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), ackTimeout)
 		defer cancel()
 		err = r.durable.explainTimeout(m.DoubleAck(limited), m.connErr)
-	case consumer.IsFinal(err) && !last.isSetAside:
+	case adapter.IsFinal(err) && !last.isSetAside:
 		log.Warn("natshook: a message has failed for good, and is passed over", "id", id, "error", err)
 		err = m.Term()
 	case m.isLast():
@@ -135,8 +133,8 @@ func (r *reader) deliver(ctx context.Context, m message, id string) outcome {
 	goOn := last.err == nil
 	for tries := 1; goOn; tries++ {
 		last = r.try(ctx, m, id)
-		keepsMessage := consumer.IsHandover(last.err) || (isRefusal(last.err, id) && tries < maxRefusals)
-		goOn = keepsMessage && timing.Sleep(ctx, consumer.Pause(tries))
+		keepsMessage := adapter.IsHandover(last.err) || (isRefusal(last.err, id) && tries < maxRefusals)
+		goOn = keepsMessage && adapter.Sleep(ctx, adapter.Pause(tries))
 	}
 
 	if last.awaitsOperator() {
@@ -152,25 +150,25 @@ func (r *reader) deliver(ctx context.Context, m message, id string) outcome {
 // try delivers a message to the workflow once.
 func (r *reader) try(ctx context.Context, m message, id string) outcome {
 	began := time.Now()
-	exchange := &delivery.Exchange{
+	declaration := &adapter.Declaration{
 		Fingerprint: r.fingerprint(m),
 		IsBroker:    true,
 		Last:        m.isLast(),
 		Retained:    r.parking.isRetained.Load(),
+		MayRestart:  true,
 	}
-	exchange.Rehearsal.MayRestart = true
 
-	err := r.workflow.Try(ctx, id, exchange, func(ctx context.Context) error {
+	result, err := r.workflow.Try(ctx, id, declaration, func(ctx context.Context, attempt adapter.Attempt) error {
 		if err := m.slot.acquire(ctx); err != nil {
-			return fmt.Errorf("wait for the other handlers: %w; %w", err, delivery.ErrUnrecorded)
+			return fmt.Errorf("wait for the other handlers: %w; %w", err, adapter.ErrUnrecorded)
 		}
-		return r.fn(ctx, m.forHandler(exchange.Rehearsal))
+		return r.fn(ctx, m.forHandler(attempt.IsRehearsed()))
 	})
-	return outcome{err: err, took: time.Since(began), isSetAside: exchange.SetAside}
+	return outcome{err: err, took: time.Since(began), isSetAside: result.SetAside}
 }
 
 // isRefusal reports whether the cluster has caused the failure of a try, and not the handler.
 func isRefusal(err error, id string) bool {
 	busy, ok := errors.AsType[*profiler.DuplicateError](err)
-	return (ok && busy.ID == id) || errors.Is(err, delivery.ErrUnrecorded)
+	return (ok && busy.ID == id) || errors.Is(err, adapter.ErrUnrecorded)
 }

@@ -8,14 +8,12 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
-
-	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 )
 
 // forHandler returns the message that the handler gets. In a rehearsal each run gets its own content, which it may
 // change.
-func (m message) forHandler(rehearsal delivery.Rehearsal) jetstream.Msg {
-	if rehearsal.Run == 0 {
+func (m message) forHandler(isRehearsed bool) jetstream.Msg {
+	if !isRehearsed {
 		return m.Msg
 	}
 

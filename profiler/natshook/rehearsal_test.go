@@ -5,8 +5,6 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
-
-	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 )
 
 // answeredMsg is a message that an earlier run of its handler has acknowledged.
@@ -22,15 +20,15 @@ func (m *answeredMsg) Ack() error           { return jetstream.ErrMsgAlreadyAckd
 
 func TestEachRunOfARehearsalGetsItsOwnMessage(t *testing.T) {
 	m := message{Msg: &answeredMsg{data: []byte("kettle"), headers: nats.Header{"Shop": {"north"}}}}
-	if got := m.forHandler(delivery.Rehearsal{}); got != m.Msg {
+	if got := m.forHandler(false); got != m.Msg {
 		t.Errorf("without a rehearsal the handler gets a %T, want the client's message", got)
 	}
 
-	first := m.forHandler(delivery.Rehearsal{Run: 1})
+	first := m.forHandler(true)
 	clear(first.Data())
 	first.Headers().Del("Shop")
 
-	second := m.forHandler(delivery.Rehearsal{Run: 2})
+	second := m.forHandler(true)
 	if string(second.Data()) != "kettle" || second.Headers().Get("Shop") != "north" {
 		t.Errorf("the second run gets %q with %v, want the message as it has arrived", second.Data(), second.Headers())
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/interlok-ha/interlok-ha/profiler/internal/consumer"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/adapter"
 )
 
 // maxPause limits how long a message waits after the cause of many failures has been mended.
@@ -35,7 +35,7 @@ func (r *retries) pause(now time.Time, tries int, took time.Duration) time.Durat
 	ahead := min(max(r.bookedUntil.Sub(now), -took), maxPause)
 	r.bookedUntil = now.Add(ahead + 2*took)
 
-	pause := max(ahead, consumer.Pause(tries))
+	pause := max(ahead, adapter.Pause(tries))
 	r.longest = max(r.longest, pause)
 	return pause
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/interlok-ha/interlok-ha/profiler/internal/consumer"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/adapter"
 )
 
 // NATS compares a Nats-Msg-Id only within one stream and its duplicate window, whereas the cluster compares it within a
@@ -76,7 +76,7 @@ func (u *reusedIDs) describe() (what, discard string) {
 
 // isDeleted reports whether the stream is known to have lost a message. The server does not tell its consumer.
 func (r *reader) isDeleted(ctx context.Context, m message) bool {
-	ctx, cancel := context.WithTimeout(ctx, consumer.CheckTimeout)
+	ctx, cancel := context.WithTimeout(ctx, adapter.CheckTimeout)
 	defer cancel()
 
 	stream, err := r.durable.js.Stream(ctx, r.durable.stream)

@@ -18,10 +18,8 @@ import (
 	"github.com/ThreeDotsLabs/watermill/message/router/middleware"
 	"github.com/ThreeDotsLabs/watermill/pubsub/gochannel"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
-	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/adapter/adaptertest"
 )
 
 // queues is a broker that delivers the next message of a topic only after the previous one has ended.
@@ -73,12 +71,11 @@ type roundabout struct {
 	delay, timeout time.Duration
 	options        Options
 
-	t       *testing.T
-	queues  queues
-	ledger  *ledger.Ledger
-	notices notices.Board
-	stop    func()
-	logged  strings.Builder
+	t      *testing.T
+	queues queues
+	master *adaptertest.Master
+	stop   func()
+	logged strings.Builder
 	// moves counts the Requeuer's moves, and shipped receives a value for each success of the handler.
 	moves   atomic.Int64
 	shipped chan struct{}
@@ -87,10 +84,6 @@ type roundabout struct {
 	// sending holds the Requeuer back during a send, so that no order begins its second lap ahead of another's first.
 	sending sync.RWMutex
 }
-
-func (r *roundabout) Ledger() *ledger.Ledger  { return r.ledger }
-func (r *roundabout) Notices() *notices.Board { return &r.notices }
-func (*roundabout) Observe([]profiler.Event)  {}
 
 func (r *roundabout) check(err error) {
 	r.t.Helper()
@@ -108,13 +101,13 @@ func (r *roundabout) start(t *testing.T) {
 	log.SetOutput(&r.logged)
 	t.Cleanup(func() { log.SetOutput(before) })
 
-	r.ledger = ledger.New(new(memory.Cluster).Promote(false))
-	t.Cleanup(r.ledger.End)
+	r.master = adaptertest.NewMaster()
+	t.Cleanup(r.master.Ledger().End)
 	r.startProgram()
 }
 
 func (r *roundabout) startProgram() {
-	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{r}})
+	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{r.master}})
 	r.check(err)
 
 	var broker interface {
@@ -206,7 +199,7 @@ func (r *roundabout) wantShippedAfter(kind string, want time.Duration) {
 func (r *roundabout) wantCircling(want int) {
 	r.t.Helper()
 	got := 0
-	for _, c := range r.notices.Circles() {
+	for _, c := range r.master.Notices().Circles() {
 		got += c.Count
 	}
 	if got != want {
@@ -374,7 +367,7 @@ func TestRetryEndsTheCircle(t *testing.T) {
 		r.wantCircling(3) // The first lap has no pause.
 
 		r.isFixed.Store(true)
-		r.check(r.ledger.Retry("ship/declined-1"))
+		r.check(r.master.Ledger().Retry("ship/declined-1"))
 		<-r.shipped
 		synctest.Wait()
 		r.wantCircling(2)

@@ -6,8 +6,8 @@ import (
 
 	"github.com/ThreeDotsLabs/watermill/message"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/adapter"
 )
 
 // This file publishes the messages that a handler returns. Handlers pick new UUIDs in each try, so a consumer could not
@@ -56,7 +56,7 @@ func (t *try) publish(ctx context.Context, out []*message.Message) error {
 	}
 
 	first, err := profiler.Effect(ctx, "watermill.output", "", func(context.Context, string) (output, error) {
-		return outputOf(out, min(maxOutput, (delivery.ResultRoom(ctx)-reservedRoom)*3/4)), nil
+		return outputOf(out, min(maxOutput, (adapter.ResultRoom(ctx)-reservedRoom)*3/4)), nil
 	})
 	if err != nil || first.Count+len(out) == 0 {
 		return err

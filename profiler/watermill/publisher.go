@@ -7,8 +7,8 @@ import (
 
 	"github.com/ThreeDotsLabs/watermill/message"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/profiler/internal/adapter"
 )
 
 // Publisher returns a decorator that makes a publisher run each publish as the given step, usually a
@@ -62,7 +62,7 @@ func (p *publisher) publish(ctx context.Context, id, topic string, messages []*m
 	}
 
 	ran := false
-	err := p.step.Do(delivery.WithoutProducerCheck(ctx), id, func(ctx context.Context) error {
+	err := p.step.Do(adapter.WithoutProducerCheck(ctx), id, func(ctx context.Context) error {
 		ran = true
 		if p.step.Fenced() {
 			defer overrideCancellation(ctx, messages)()

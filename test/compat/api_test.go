@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -16,7 +17,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// TestAPI checks that the Go names which the release's manual shows are unchanged, those of the adapters too.
+// TestAPI checks that the Go names which the release's manual shows are unchanged, those of the adapters too. It
+// also checks the names of the core that the release's adapters use, because a program may upgrade only the core.
 func TestAPI(t *testing.T) {
 	system.Test(t)
 	root := must(filepath.Abs("../.."))
@@ -27,6 +29,7 @@ func TestAPI(t *testing.T) {
 	shown := readManual(source)
 	except := exceptions(t)
 	adapters := must(fs.Glob(os.DirFS(source), "profiler/*/go.mod"))
+	usedByAdapters := readAdapters(source, adapters)
 
 	packages := 0
 	for _, file := range append(adapters, "go.mod") {
@@ -40,6 +43,8 @@ func TestAPI(t *testing.T) {
 			fact := strings.TrimSpace(line)
 			importPath, change, _ := strings.Cut(strings.TrimPrefix(fact, "package "), ": ")
 			switch {
+			case change != "" && usedByAdapters.importsSubjectOf(importPath, change) && !slices.Contains(except, fact):
+				t.Errorf("%s; the release's adapters use that name", fact)
 			case !shown.hasPackage(importPath):
 			case change == "":
 				packages++
@@ -71,6 +76,25 @@ func readManual(source string) manual {
 		return err
 	}))
 	return manual(text)
+}
+
+// readAdapters returns the source of the modules with these go.mod files, without their tests.
+func readAdapters(source string, modules []string) manual {
+	var text []byte
+	files := os.DirFS(source)
+	for _, module := range modules {
+		for _, name := range must(fs.Glob(files, path.Dir(module)+"/*.go")) {
+			if !notForUsers.MatchString(name) {
+				text = append(text, must(fs.ReadFile(files, name))...)
+			}
+		}
+	}
+	return manual(text)
+}
+
+// importsSubjectOf reports whether source code imports a package, and has the name that a change in it is about.
+func (m manual) importsSubjectOf(importPath, change string) bool {
+	return strings.Contains(string(m), strconv.Quote(importPath)) && m.hasSubjectOf(change)
 }
 
 // hasPackage reports whether the manual imports a package, or qualifies a name with it.
@@ -117,6 +141,25 @@ func TestOnlyShownNamesArePromised(t *testing.T) {
 	} {
 		if got := shown.hasSubjectOf(change); got != want {
 			t.Errorf("hasSubjectOf(%q) = %t, want %t", change, got, want)
+		}
+	}
+}
+
+func TestNamesThatAdaptersUseArePromised(t *testing.T) {
+	const door = "github.com/interlok-ha/interlok-ha/profiler/internal/adapter"
+	used := readAdapters("../..", []string{"profiler/franz/go.mod"})
+
+	for _, c := range []struct {
+		importPath, change string
+		want               bool
+	}{
+		{door, "removed", true},
+		{door, "Declaration.Ordered: changed from bool to int", true},
+		{door, "(*Source).CountWaiting: removed", false},
+		{"github.com/interlok-ha/interlok-ha/cache", "Open: removed", false},
+	} {
+		if got := used.importsSubjectOf(c.importPath, c.change); got != c.want {
+			t.Errorf("importsSubjectOf(%q, %q) = %t, want %t", c.importPath, c.change, got, c.want)
 		}
 	}
 }

@@ -40,13 +40,13 @@ var areas = map[string]area{
 		files: []string{
 			"internal/message/call/*.go", "internal/message/notices/*.go",
 			"internal/message/record/*.go", "internal/message/codec/*.go", "internal/message/ledger/*.go",
-			"internal/message/archive/*.go", "profiler/internal/consumer/*.go", "profiler/deliver*.go",
+			"internal/message/archive/*.go", "profiler/internal/adapter/*.go", "profiler/deliver*.go",
 			"profiler/folder/*.go",
 		},
 		suites: []string{
 			"internal/message/call", "internal/message/notices",
 			"internal/message/record", "internal/message/codec", "internal/message/ledger", "internal/message/archive",
-			"profiler/internal/consumer", "profiler", "profiler/folder", "profiler/httphook", "instance/internal/steps",
+			"profiler/internal/adapter", "profiler", "profiler/folder", "profiler/httphook", "instance/internal/steps",
 			"instance/internal/messages", "mirror", "ha",
 		},
 	},

@@ -23,7 +23,7 @@ var (
 	ErrUnrecorded = errors.New("deliver it again")
 	// ErrUndoOwed is wrapped by the error of a delivery that an undo keeps from ending.
 	ErrUndoOwed = errors.New("an undo is owed")
-	// ErrRerun means that a delivery with Exchange.MayRerun has called a completed effect again, and so cannot succeed.
+	// ErrRerun means that a delivery with MayRerun has called a completed effect again, and so cannot succeed.
 	ErrRerun = errors.New("give each call an id or name of its own, and add middleware that retries before Deliver")
 )
 
@@ -47,9 +47,11 @@ func (r Reply) Storable() Reply {
 	return r
 }
 
-// Exchange is what an adapter passes to profiler.Step.Deliver, and receives from it. The adapter's source redelivers a
-// message that was not acknowledged, so Step.Resume does not resume it.
-type Exchange struct {
+// Declaration is what an adapter says about a message before profiler.Step.Deliver begins. The adapter's source
+// redelivers a message that was not acknowledged, so Step.Resume does not resume it.
+//
+// The fields are a part of the API of profiler/internal/adapter, on which the adapters of earlier releases rely.
+type Declaration struct {
 	// Stamp distinguishes messages that have the same id; see MaxStamp.
 	Stamp string
 
@@ -67,41 +69,65 @@ type Exchange struct {
 	// MayRerun says that other middleware may call the program's handler several times within this delivery, and
 	// returns only its last error.
 	MayRerun bool
-	// HasRerun is set once such a handler has called an effect that already has an outcome in this delivery.
-	HasRerun atomic.Bool
-	// Rehearsal says whether the handler can begin again in a rehearsal, and whether it does.
-	Rehearsal Rehearsal
-	// InfersOutcome is set by an adapter that infers from a response whether the program's handler has succeeded.
-	// Deliver then overrules the adapter if the handler has left an effect failed; see HasFailedEffect.
+	// InfersOutcome says that the adapter infers from a response whether the program's handler has succeeded.
+	// Deliver then overrules the adapter if the handler has left an effect failed; see Outcome.HasFailedEffect.
 	InfersOutcome bool
-	// ReportsChange says to log a changed request, and to report it to the instance. A changed request repeats an
-	// unfinished message that has begun effects, but with a different Fingerprint, and is therefore refused. The HTTP
-	// middleware sets this field.
-	ReportsChange bool
 
-	// Reply is set by the handler, and is stored if that returns nil or a permanent error. If the message has ended
-	// before, Deliver sets Reply to what is stored, which may be nothing, and sets Replayed.
-	Reply    Reply
+	// MayRestart says that the function passed to Deliver gives the handler a fresh input and response in each call.
+	// Only then is the handler rehearsed.
+	MayRestart bool
+	// WhyNoRestart may say why MayRestart is false, and what the developer can do about that.
+	WhyNoRestart string
+}
+
+// Outcome is what profiler.Step.Deliver returns to an adapter beside its error.
+type Outcome struct {
+	// Replayed says that the message has ended before. Stored is its reply then, which may be empty.
 	Replayed bool
-	// SetAside is set by Deliver together with a permanent error, if the message waits for an operator's retry. The
-	// source must then keep its content.
+	Stored   Reply
+	// SetAside accompanies a permanent error if the message waits for an operator's retry. The source must then keep
+	// its content.
 	SetAside bool
-	// Begun is set by Deliver once an effect of the message has begun, in this delivery or an earlier one. An inner
-	// delivery of a request sets it too.
-	Begun atomic.Bool
-	// HasFailedEffect is set by Deliver with InfersOutcome, if an effect that needs another try keeps the request from
+	// HasFailedEffect is set with Declaration.InfersOutcome, if an effect that needs another try keeps the request from
 	// ending. The handler's response is still sent, but is not stored.
 	HasFailedEffect bool
 
-	// Unread is set by Deliver to the name of an effect that has completed in an earlier delivery, and whose result the
-	// handler has not read in this one.
+	// Unread is the name of an effect that has completed in an earlier delivery, and whose result the handler has not
+	// read in this one.
 	Unread string
-	// Incomplete is set by Deliver if the cluster has refused a delivery inside the handler.
+	// Incomplete says that the cluster has refused a delivery inside the handler.
 	Incomplete bool
+}
+
+// Exchange carries a Declaration to profiler.Step.Deliver, and the Outcome back. Only the adapter writes the former,
+// and only Deliver the latter.
+type Exchange struct {
+	Declaration
+	Outcome
+
+	// Only the HTTP middleware declares the next three fields.
+
+	// ReportsChange says to log a changed request, and to report it to the instance. A changed request repeats an
+	// unfinished message that has begun effects, but with a different Fingerprint, and is therefore refused.
+	ReportsChange bool
+	// WholeReply adds to the stored reply of a rehearsal's latest run what only its first caller gets. It may be nil.
+	WholeReply func(stored Reply) Reply
 	// Concludes is set if this delivery runs no handler of the program, and only stores the outcome of the previous
 	// one. That is needed if a web framework writes the status after the first delivery has ended. Concludes is the
-	// exchange of that first delivery, whose Unread and Incomplete still apply.
-	Concludes *Exchange
+	// outcome of that first delivery, whose Unread and Incomplete still apply.
+	Concludes *Outcome
+
+	// The adapter's function uses the remaining fields while it runs.
+
+	// IsRehearsed says that Deliver may call the function several times.
+	IsRehearsed bool
+	// Begun says that an effect of the message has begun, in this delivery or an earlier one. An inner delivery of a
+	// request counts too.
+	Begun atomic.Bool
+	// HasRerun says that a handler with MayRerun has called an effect that already has an outcome in this delivery.
+	HasRerun atomic.Bool
+	// Reply is set by the function, and is stored if that returns nil or a permanent error.
+	Reply Reply
 
 	claimed atomic.Bool
 }

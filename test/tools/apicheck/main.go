@@ -65,7 +65,10 @@ func load(dir string) (map[string]*packages.Package, error) {
 	}
 	found := map[string]*packages.Package{}
 	for _, p := range list {
-		if p.Name != "main" && !strings.Contains(p.PkgPath+"/", "/internal/") {
+		// The adapters are modules of their own, and import one internal package of the core.
+		isForAdapters := strings.HasSuffix(p.PkgPath, "/profiler/internal/adapter")
+		isPublic := p.Name != "main" && !strings.Contains(p.PkgPath+"/", "/internal/")
+		if isPublic || isForAdapters {
 			found[p.PkgPath] = p
 		}
 	}

@@ -1,6 +1,4 @@
-// Package consumer contains the code that franz.Consume and natshook.Consume share: message ids, tries, pauses, and the
-// reports of whether the broker can be read.
-package consumer
+package adapter
 
 import (
 	"context"
@@ -12,8 +10,9 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
+	"github.com/interlok-ha/interlok-ha/internal/host/timing"
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
-	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -76,23 +75,17 @@ func ID[M any](w *Workflow, m M, own, standard func(M) string) (id string) {
 }
 
 // Try delivers a message once. A panic of fn is a failed try. The end of ctx does not interrupt fn, so that a planned
-// stop repeats nothing.
-func (w *Workflow) Try(ctx context.Context, id string, x *delivery.Exchange, fn func(context.Context) error) error {
-	ctx = context.WithoutCancel(ctx)
-	if x != nil {
-		ctx = delivery.WithExchange(ctx, x)
-	}
-
-	err := w.step.Deliver(ctx, id, func(ctx context.Context) (err error) {
+// stop repeats nothing. If d is nil, the message is treated like one that the program itself passes to Deliver.
+func (w *Workflow) Try(ctx context.Context, id string, d *Declaration, fn Handler) (Outcome, error) {
+	return deliver(ctx, w.step, id, d, func(ctx context.Context, attempt Attempt) (err error) {
 		defer func() {
 			if v := recover(); v != nil {
 				w.logPanic("the handler has panicked", id, v)
 				err = fmt.Errorf("panic: %v", v)
 			}
 		}()
-		return fn(ctx)
+		return fn(ctx, attempt)
 	})
-	return err
 }
 
 func (w *Workflow) logPanic(text, id string, v any) {
@@ -113,7 +106,7 @@ func (w *Workflow) notify(ctx context.Context, n call.Notice) {
 
 // IsFinal reports whether an error of [Workflow.Try] means that the message has failed for good.
 func IsFinal(err error) bool {
-	return profiler.IsPermanent(err) && !errors.Is(err, delivery.ErrUnrecorded)
+	return profiler.IsPermanent(err) && !errors.Is(err, ErrUnrecorded)
 }
 
 // IsHandover reports whether a planned stop has refused or interrupted a try. An instance in another process reports
@@ -121,8 +114,14 @@ func IsFinal(err error) bool {
 func IsHandover(err error) bool {
 	answer, isRemote := errors.AsType[*stream.Error](err)
 	isStopping := errors.Is(err, ledger.ErrStopping) || (isRemote && answer.Kind == "unavailable")
-	return isStopping && errors.Is(err, delivery.ErrUnrecorded)
+	return isStopping && errors.Is(err, ErrUnrecorded)
 }
 
 // Pause returns how long to wait after a number of failed tries. The pauses double from 1 to 16 seconds.
 func Pause(tries int) time.Duration { return time.Second << min(max(tries-1, 0), 4) }
+
+// Sleep waits until d has passed or ctx ends. It returns false if ctx has ended.
+func Sleep(ctx context.Context, d time.Duration) bool { return timing.Sleep(ctx, d) }
+
+// ShellWords quotes texts as the words of a command in an [Advice].
+func ShellWords(texts ...string) string { return shell.Words(texts...) }

@@ -1,11 +1,10 @@
-package consumer
+package adapter
 
 import (
 	"context"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
-	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 )
 
 // ListReported returns the ids of the workflow's messages that are in flight, or that the status reports. Unlike the
@@ -22,10 +21,11 @@ func (s *Source) ListReported(ctx context.Context) ([]string, error) {
 }
 
 // ReportFailedFiles sends the failed files of a folder to the instance, which keeps them until the next such report.
-func (s *Source) ReportFailedFiles(ctx context.Context, files notices.FailedFiles) error {
-	c := call.FailedFiles{Consumer: s.number, Count: files.Count, Newest: files.Newest}
-	if files.Count > 0 {
-		c.Age = max(0, time.Since(files.Entered)) // The clock of a file server may be ahead.
+// newest is the id of the file that has entered last, at the time entered.
+func (s *Source) ReportFailedFiles(ctx context.Context, count int, newest string, entered time.Time) error {
+	c := call.FailedFiles{Consumer: s.number, Count: count, Newest: newest}
+	if count > 0 {
+		c.Age = max(0, time.Since(entered)) // The clock of a file server may be ahead.
 	}
 	return s.workflow.step.ForAdapter().Notify(ctx, &c)
 }

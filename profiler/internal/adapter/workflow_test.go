@@ -1,4 +1,4 @@
-package consumer
+package adapter
 
 import (
 	"context"
@@ -43,7 +43,7 @@ func open(t *testing.T) (*Workflow, *master) {
 func TestPanicsAreLoggedWithTheirStack(t *testing.T) {
 	w, m := open(t)
 	id := ID(w, "o-17", func(string) string { panic("no key") }, strings.ToUpper)
-	err := w.Try(t.Context(), id, &delivery.Exchange{}, func(context.Context) error {
+	_, err := w.Try(t.Context(), id, &Declaration{}, func(context.Context, Attempt) error {
 		panic(profiler.Permanent(errors.New("no customer")))
 	})
 	if id != "O-17" || err == nil || IsFinal(err) {
