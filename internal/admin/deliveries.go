@@ -19,6 +19,8 @@ const (
 const (
 	// MaxSilence is the time after which an attempt expires unless a request names it.
 	MaxSilence = 10 * time.Second
+	// MaxLateness is for how long after its last request an expired attempt can go on, if its message is unchanged.
+	MaxLateness = time.Hour
 	// MaxAttemptName is the greatest length of an attempt's name, in bytes.
 	MaxAttemptName = 100
 	// MaxDeliveryValue is the greatest size of the value with which a message ends, in bytes of JSON.

@@ -15,20 +15,22 @@ import (
 // Deliveries translates the requests under /v1/deliveries into calls of the ledger. It does for a program in any
 // language what package profiler does inside a Go program, so that a client needs no rules of its own.
 //
-// A request does not say whether its process still lives. So each attempt has a session of its own, which is closed
-// after admin.MaxSilence without a request. The ledger then treats the attempt like that of a Go program that has died.
+// A request does not say whether its process still lives. So each attempt has a session of its own, and expires after a
+// silence; see deliveries_expiry.go.
 type Deliveries struct {
 	tracker *Tracker
 
-	mu sync.Mutex // mu guards attempts.
+	mu sync.Mutex // mu guards the maps.
 	// attempts has the attempts by their names. One that has ended stays until it expires, so that its end can be sent
 	// again.
 	attempts map[string]*attempt
+	// latest has the last attempt of each message whose handler was permitted to run.
+	latest map[messageName]*attempt
 }
 
 // errNoAttempt refuses a request whose attempt is not in progress.
-var errNoAttempt = refused(fmt.Sprintf("the attempt is not in progress: it has ended, it has had no request for %v, "+
-	"or mastership has ended; deliver the message again", admin.MaxSilence))
+var errNoAttempt = refused(fmt.Sprintf("the attempt is not in progress: it has ended, the service was stopped, or the "+
+	"message has changed after %v without a request; deliver the message again", admin.MaxSilence))
 
 func refused(detail string) error { return &admin.Error{Kind: admin.KindRefused, Detail: detail} }
 
@@ -62,6 +64,8 @@ func (d *Deliveries) Begin(pid int, request admin.DeliveryBegin) (admin.Delivery
 	if !a.isInProgress() {
 		return admin.DeliveryAnswer{}, errNoAttempt
 	}
+
+	d.supersede(a)
 	return answer, nil
 }
 
@@ -183,59 +187,3 @@ func (d *Deliveries) Renew(request admin.DeliveryRenewal) (admin.RenewalAnswer, 
 // permittedMs returns for how long an effect may run, given the rest of the master's lease. The permission ends before
 // the attempt can expire, so that the effect never runs beside its repetition.
 func permittedMs(lease time.Duration) int64 { return min(lease, admin.MaxSilence).Milliseconds() }
-
-// find returns the attempt with this name, or nil. It postpones the expiry of the attempt.
-func (d *Deliveries) find(name string) *attempt {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.touch(name)
-}
-
-// touch is like find, but the caller holds d.mu.
-func (d *Deliveries) touch(name string) *attempt {
-	a := d.attempts[name]
-	if a == nil || !a.expiry.Stop() { // An attempt whose timer has fired is about to be removed.
-		return nil
-	}
-
-	a.expiry.Reset(admin.MaxSilence)
-	return a
-}
-
-// findOrAdd is like find, but adds the attempt if there is none.
-func (d *Deliveries) findOrAdd(pid int, request admin.DeliveryBegin, fingerprint string) *attempt {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if a := d.touch(request.Attempt); a != nil {
-		return a
-	}
-
-	a := newAttempt(request, fingerprint, d.tracker.openSession(pid))
-	a.expiry = time.AfterFunc(admin.MaxSilence, func() { d.remove(a) })
-	d.attempts[a.name] = a
-	return a
-}
-
-// remove forgets an attempt. If it is in progress, its message stays in flight, and can begin again.
-func (d *Deliveries) remove(a *attempt) {
-	d.mu.Lock()
-	a.expiry.Stop()
-	if d.attempts[a.name] == a {
-		delete(d.attempts, a.name)
-	}
-	d.mu.Unlock()
-
-	a.abandon()
-}
-
-// release forgets all attempts, because the service or the term has ended.
-func (d *Deliveries) release() {
-	d.mu.Lock()
-	all := d.attempts
-	d.attempts = map[string]*attempt{}
-	d.mu.Unlock()
-
-	for _, a := range all {
-		d.remove(a)
-	}
-}

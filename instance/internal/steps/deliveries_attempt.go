@@ -19,18 +19,25 @@ import (
 // onlyDelivery is the number of an attempt's delivery in its session.
 const onlyDelivery = 1
 
+// messageName identifies a message.
+type messageName struct{ workflow, id string }
+
 // attempt is one run of a message's handler in a program that uses /v1/deliveries.
 type attempt struct {
-	name, workflow, id string
+	name string
+	messageName
 	// fingerprint identifies the content of the message. It is empty if the program has sent none.
 	fingerprint string
-	// expiry removes the attempt after a silence. Deliveries.mu guards the calls of its methods.
-	expiry *time.Timer
 
 	// mu guards the fields below. It is not held during the wait for a commit.
 	mu sync.Mutex
-	// session is nil once the attempt has ended or expired.
+	// session is nil once the attempt has ended, or can no longer go on.
 	session *session
+	// expiry fires after a silence, which is counted from lastRequest.
+	expiry      *time.Timer
+	lastRequest time.Time
+	// revive is nil unless the attempt has expired, and may still go on; see [ledger.Session.Suspend].
+	revive func() bool
 	// beginning and ending are nil until the first such request.
 	beginning, ending *reply
 	// began is when the handler was permitted to run. It is zero before that.
@@ -54,8 +61,7 @@ func newAttempt(request admin.DeliveryBegin, fingerprint string, s *session) *at
 	s.isOverHTTP = true
 	return &attempt{
 		name:        request.Attempt,
-		workflow:    request.Workflow,
-		id:          request.ID,
+		messageName: messageName{request.Workflow, request.ID},
 		fingerprint: fingerprint,
 		session:     s,
 	}
@@ -305,14 +311,4 @@ func (a *attempt) endOf(outcome call.Outcome, request admin.DeliveryEnd) (_ *cal
 // errorText returns the text of a reported error as the ledger stores it.
 func errorText(text string) string {
 	return cmp.Or(record.Cut(text, ledger.MaxError), "failed, without a reason given")
-}
-
-// abandon closes the session of an attempt that has not ended.
-func (a *attempt) abandon() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.session != nil {
-		a.session.Close()
-		a.session = nil
-	}
 }

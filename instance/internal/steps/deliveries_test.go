@@ -169,27 +169,6 @@ func TestLaterAttemptGetsTheStoredOutcomes(t *testing.T) {
 	})
 }
 
-func TestSilentAttemptExpires(t *testing.T) {
-	withWorkers(t, func(first, second worker) {
-		first.wants(first.effect(1, "charge"), permits("charge"))
-		for range 3 {
-			time.Sleep(admin.MaxSilence - time.Millisecond)
-			second.wants(second.begin(), "busy")
-			first.wants(first.renew(), "10000 ms")
-		}
-
-		time.Sleep(admin.MaxSilence)
-		synctest.Wait()
-		second.wants(second.begin(), "run")
-		second.wants(second.effect(1, "charge"), permits("charge"))
-
-		first.wants("refused: "+first.renew(), notInProgress)
-		first.wants(first.endEffect(1, "completed", "1"), notInProgress)
-		first.wants(first.effect(2, "ship"), notInProgress)
-		first.wants(first.end("completed", ""), notInProgress)
-	})
-}
-
 func TestEndOfTheServiceReleasesItsAttempts(t *testing.T) {
 	withWorkers(t, func(first, second worker) {
 		first.Release()

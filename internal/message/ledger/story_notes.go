@@ -112,10 +112,13 @@ func (r *reservation) noteStepEnd(s record.Step, text string) {
 }
 
 // noteAttemptFailed adds the error with which the attempt ends.
-func (r *reservation) noteAttemptFailed() {
+func (r *reservation) noteAttemptFailed() { r.noteAttemptEnd(time.Now().UnixMilli(), r.Error) }
+
+// noteAttemptEnd sets when and why the attempt has ended, in ms since 1970. With zero values, the attempt goes on.
+func (r *reservation) noteAttemptEnd(ended int64, why string) {
 	a := r.ensureStory().Last()
-	a.Ended = time.Now().UnixMilli()
-	a.Error = record.Cut(r.Error, record.MaxStoryError)
+	a.Ended = ended
+	a.Error = record.Cut(why, record.MaxStoryError)
 	r.EncodedStory = codec.EncodeStory(r.story)
 }
 
@@ -127,10 +130,10 @@ func (r *reservation) ensureStory() *record.Story {
 	return r.story
 }
 
-// storeStory encodes the history of the attempts into r.EncodedStory. It does nothing during a first attempt, whose
-// history is stored only if the attempt fails.
+// storeStory encodes the history of the attempts into r.EncodedStory. It does nothing during a first attempt whose
+// history has not been needed so far.
 func (r *reservation) storeStory() {
-	if r.Attempts > 1 {
+	if r.Attempts > 1 || r.EncodedStory != nil {
 		r.EncodedStory = codec.EncodeStory(r.story)
 	}
 }
