@@ -304,3 +304,21 @@ func TestMessageWithAnUndoIsLeftToGo(t *testing.T) {
 		}
 	})
 }
+
+func TestDoneMessageKeepsTheErrorThatItsHandlerHasIgnored(t *testing.T) {
+	for _, outcome := range []admin.Outcome{"failed", "permanent"} {
+		withWorkers(t, func(first, _ worker) {
+			first.wants(first.effect(1, "ship"), permits("ship"))
+			first.wants(first.endEffect(1, outcome, "closed"), string(outcome)+" closed")
+			first.wants(first.effect(2, "mail"), permits("mail"))
+			first.wants(first.endEffect(2, "completed", "1"), "completed")
+			first.wants(first.end("completed", ""), "completed")
+
+			want := []record.Act{
+				{Name: "ship", Outcome: record.Outcome(outcome), Error: "closed"},
+				{Name: "mail", Outcome: record.Completed},
+			}
+			first.wants(fmt.Sprint(first.lastAttempt().Acts), fmt.Sprint(want))
+		})
+	}
+}

@@ -32,6 +32,7 @@ func (s *Session) end(r *reservation, c *call.End) (Answer, error) {
 		c.Error = r.Error
 		a = Answer{State: AnswerPermanent, Error: c.Error, SetAside: true, term: r.term}
 	case c.Outcome == call.Completed && !lacksInner:
+		r.keepIgnoredErrors()
 		r.Complete()
 		r.Reply = c.Reply.Storable()
 		r.OverruledCancel = r.cancelledAt

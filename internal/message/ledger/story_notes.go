@@ -10,8 +10,8 @@ import (
 )
 
 // This file updates the [record.Story], the history of a message's attempts, during a delivery. It is written only
-// together with other changes. A first attempt needs no story until something fails, and stores none until it has ended
-// without success.
+// together with other changes. A first attempt needs no story until something fails, and stores none unless it ends
+// without success, expires, or ignores the error of an effect.
 
 // noteAttempt adds the next attempt to the message's history, with the effects that it will skip. It is called before
 // the record changes for that attempt.
@@ -120,6 +120,14 @@ func (r *reservation) noteAttemptEnd(ended int64, why string) {
 	a.Ended = ended
 	a.Error = record.Cut(why, record.MaxStoryError)
 	r.EncodedStory = codec.EncodeStory(r.story)
+}
+
+// keepIgnoredErrors stores the history of an attempt that succeeds although an effect has failed. The effect may be
+// optional, but an operator has to be able to find its error, which a done record has nowhere else.
+func (r *reservation) keepIgnoredErrors() {
+	if r.Has(record.EffectFailed) || r.Has(record.EffectPermanent) {
+		r.EncodedStory = codec.EncodeStory(r.ensureStory())
+	}
 }
 
 // ensureStory returns the message's history, which it creates from the record if necessary.
