@@ -32,8 +32,8 @@ func TestOpenNamesTheInvalidSetting(t *testing.T) {
 		{"negative MaxEntries", caches(Spec{Name: "x", MaxEntries: -1}), "must not be negative"},
 		{"negative TimeToIdle", caches(Spec{Name: "x", TimeToIdle: -1}), "must not be negative"},
 		{"negative TimeToLive", caches(Spec{Name: "x", TimeToLive: -1}), "must not be negative"},
-		{"MaxMessages alone", func(cfg *Config) { cfg.MaxMessages = 1 }, "MaxMessages needs WorkflowOf"},
-		{"empty Maps", func(cfg *Config) { cfg.Maps = &Maps{} }, "Maps needs MessageID"},
+		{"MaxMessages alone", func(cfg *Config) { cfg.MaxMessages = 1 }, "MaxMessages needs Format.WorkflowOf"},
+		{"empty Maps", func(cfg *Config) { cfg.Maps = &Maps{} }, "Maps needs Format.ID"},
 		{"durable without a directory", durableIn(""), "Durable needs Dir"},
 		{"durable and unkept", unkept, "excludes Unkept"},
 	} {
@@ -73,7 +73,7 @@ func TestOnlyKeysWithThePartPrefixAreExemptFromMaxInFlight(t *testing.T) {
 		t.Run(fmt.Sprintf("prefix=%s,key=%s", tt.prefix, tt.key), func(t *testing.T) {
 			a := openMaster(t, func(cfg *Config) {
 				cfg.MaxInFlight = 1
-				cfg.PartPrefix = tt.prefix
+				cfg.Format.PartPrefix = tt.prefix
 			})
 			a.write("1", asInFlight, "first")
 

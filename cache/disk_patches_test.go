@@ -240,7 +240,7 @@ func TestSalvageNamesTheEntryWhosePatchesFollowADamagedOne(t *testing.T) {
 		patchFrame(14, at(3), 13, at(2), recordOfPut("later", "v")),
 	)
 
-	lost, _, err := withoutMaps.Salvage(bytes.NewReader(file), nil, 0)
+	lost, _, err := Format{}.Salvage(bytes.NewReader(file), nil, 0)
 	var values []string
 	for _, s := range lost {
 		values = append(values, string(s.Value))
@@ -261,7 +261,7 @@ func TestSalvageNamesTheEntryWhosePatchesFollowADamagedOne(t *testing.T) {
 	}
 
 	rewritten := slices.Concat(file, logFrameFrom(16, recordOfPut("k", "finished")))
-	if _, _, err := withoutMaps.Salvage(bytes.NewReader(rewritten), nil, 0); err != nil {
+	if _, _, err := (Format{}).Salvage(bytes.NewReader(rewritten), nil, 0); err != nil {
 		t.Errorf("a whole version follows the patches, but the error is %v", err)
 	}
 }

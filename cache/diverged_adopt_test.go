@@ -178,7 +178,7 @@ func TestDivergedEntriesAreAdoptedInBatchesOfLimitedCountAndSize(t *testing.T) {
 
 			// Each case has one entry more than fits into a batch. Merge runs within a batch, and sees what is left.
 			mostPending := 0
-			m.cache.cfg.Merge = func(_, _ []byte) ([]byte, bool) {
+			m.cache.cfg.Format.Merge = func(_, _ []byte) ([]byte, bool) {
 				mostPending = max(mostPending, len(m.cache.pendingDiverged))
 				return nil, false
 			}

@@ -33,7 +33,7 @@ func (c *core) mergedArchiveEntry(a *table, o *divergedEntry) []byte {
 // wouldArchive reports whether the archive would remember a diverged entry of the default cache after its eviction: for
 // the workflow that has written it last, and for any that has completed the same id before.
 func (c *core) wouldArchive(o *divergedEntry) (forLast, forEarlier bool) {
-	if c.summarize == nil || o.table != DefaultName {
+	if c.cfg.Format.Summarize == nil || o.table != DefaultName {
 		return false, false
 	}
 
@@ -51,7 +51,7 @@ func (c *core) wouldArchive(o *divergedEntry) (forLast, forEarlier bool) {
 // o for the workflow of o, or 0. An earlier item, or that of another workflow, says nothing about the work of o. isDone
 // says that such an item is a completion. Any other may also be the failure that o has retried.
 func (c *core) archivedSinceFork(o *divergedEntry) (last uint64, isDone bool) {
-	canReadMessages := c.summarize != nil && c.cfg.WorkflowOf != nil
+	canReadMessages := c.cfg.Format.Summarize != nil && c.cfg.Format.WorkflowOf != nil
 	if !canReadMessages || c.local.archive == nil || o.table != DefaultName {
 		return 0, false
 	}
@@ -70,7 +70,7 @@ func (c *core) archivedSinceFork(o *divergedEntry) (last uint64, isDone bool) {
 
 // archivedAs is like archivedSinceFork for the id that has the given hash.
 func (c *core) archivedAs(id archive.Hash, o *divergedEntry) (last uint64, isDone bool) {
-	workflow := c.cfg.WorkflowOf(o.value)
+	workflow := c.cfg.Format.WorkflowOf(o.value)
 	for _, e := range c.local.archive.segmentsWith(id) {
 		s := archive.Parse(e.value())
 		if e.recordNumber > c.local.forks[o.term].lastCommonRecord && bytes.Equal(s.Workflow, workflow) {

@@ -95,7 +95,7 @@ func TestLaterWriteToTheArchiveWinsUnlessItLacksANeededCommit(t *testing.T) {
 // The master has evicted a message, and then adopts a finished diverged one. If that is the older of the two, it
 // becomes a current entry only if the archive would remember its id. The archive's promise lasts an hour.
 func TestMessageOlderThanAnEvictedOneIsMergedOnlyIfTheArchiveWouldKeepIt(t *testing.T) {
-	summarizer := func(archivable bool) archive.Summarizer {
+	summarizer := func(archivable bool) func([]byte) (archive.Item, bool) {
 		return func([]byte) (archive.Item, bool) { return archive.Item{Workflow: "orders"}, archivable }
 	}
 	onlyEarlierWorkflow := func([]byte) (archive.Item, bool) {
@@ -106,7 +106,7 @@ func TestMessageOlderThanAnEvictedOneIsMergedOnlyIfTheArchiveWouldKeepIt(t *test
 		name       string
 		evictedAt  int64 // The diverged message was written at 100 ms.
 		hasArchive bool
-		summarize  archive.Summarizer
+		summarize  func([]byte) (archive.Item, bool)
 		now        time.Duration
 		want       string
 	}{
@@ -121,7 +121,7 @@ func TestMessageOlderThanAnEvictedOneIsMergedOnlyIfTheArchiveWouldKeepIt(t *test
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			m := newAdoptingMaster(t, withWorkflowPrefixes, doneWins)
-			m.cache.summarize = tt.summarize
+			m.cache.cfg.Format.Summarize = tt.summarize
 			m.clockOffset = tt.now.Milliseconds()
 			if tt.hasArchive {
 				m.addArchive()
@@ -159,7 +159,7 @@ func TestArchiveEndsOnlyTheWorkThatItStandsFor(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			hash := archive.HashOf("k", "")
 			m := newAdoptingMaster(t, doneWins, withWorkflowPrefixes)
-			m.cache.summarize = func([]byte) (archive.Item, bool) {
+			m.cache.cfg.Format.Summarize = func([]byte) (archive.Item, bool) {
 				return archive.Item{Workflow: "orders", Hash: hash}, true
 			}
 
@@ -194,7 +194,7 @@ func TestArchiveReplacesOnlyTheFailureThatItStandsFor(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			hash := archive.HashOf("k", "")
 			m := newAdoptingMaster(t, doneWins, withWorkflowPrefixes)
-			m.cache.summarize = func([]byte) (archive.Item, bool) {
+			m.cache.cfg.Format.Summarize = func([]byte) (archive.Item, bool) {
 				return archive.Item{Workflow: "orders", Hash: hash}, true
 			}
 

@@ -4,10 +4,10 @@ import "bytes"
 
 // After a network partition, both masters may have written the same key. Work that either of them has completed has to
 // stay completed, whichever remains master. The times of two writes do not show whether an entry in flight repeats
-// completed work by mistake or on purpose, but its value may. So Config.Merge decides about the values that it can
+// completed work by mistake or on purpose, but its value may. So Format.Merge decides about the values that it can
 // decode, before the rules of diverged_revive.go apply. See PROTOCOL.md §10.4.
 
-// mergedEntry merges a diverged entry with the current entry of its key in t, by Config.Merge. The value is nil if the
+// mergedEntry merges a diverged entry with the current entry of its key in t, by Format.Merge. The value is nil if the
 // ordinary rules apply. It may share the memory of either entry.
 func (c *core) mergedEntry(t *table, o *divergedEntry) (value []byte, inFlight bool) {
 	if t.isArchive() {
@@ -29,7 +29,7 @@ func (c *core) mergedEntry(t *table, o *divergedEntry) (value []byte, inFlight b
 		return nil, false
 	}
 
-	value, inFlight = c.cfg.Merge(current, o.value)
+	value, inFlight = c.cfg.Format.Merge(current, o.value)
 	isInFlightAlready := o.inFlight || (e != nil && e.inFlight)
 	if inFlight && !isInFlightAlready {
 		return nil, false // Neither side has the entry in flight, so the merge must not put it in flight.
@@ -37,26 +37,26 @@ func (c *core) mergedEntry(t *table, o *divergedEntry) (value []byte, inFlight b
 	return value, inFlight
 }
 
-// isCompletion reports whether Config.Merge finds completed work in a record, or in an outcome of the archive.
+// isCompletion reports whether Format.Merge finds completed work in a record, or in an outcome of the archive.
 func (c *core) isCompletion(value []byte) bool {
-	if c.cfg.Merge == nil {
+	if c.cfg.Format.Merge == nil {
 		return false
 	}
 
-	completed, _ := c.cfg.Merge(nil, value)
+	completed, _ := c.cfg.Format.Merge(nil, value)
 	return completed != nil
 }
 
-// mayMerge reports whether Config.Merge applies to a diverged entry of t. It applies only in the default cache, and
+// mayMerge reports whether Format.Merge applies to a diverged entry of t. It applies only in the default cache, and
 // only if the puts and updates of that cache are replicated. It applies neither to the entries of a program's map, nor
 // to a write that needed a quorum and is not known to be committed. With a quorum it does not apply to runs.
 func (c *core) mayMerge(t *table, o *divergedEntry) bool {
 	hasLocalWrites := t.spec.LocalPuts || t.spec.LocalUpdates
-	if c.cfg.Merge == nil || t.spec.Name != DefaultName || hasLocalWrites {
+	if c.cfg.Format.Merge == nil || t.spec.Name != DefaultName || hasLocalWrites {
 		return false
 	}
 
-	if c.cfg.Quorum && c.cfg.belongsToRun(o.key) {
+	if c.cfg.Quorum && c.cfg.Format.belongsToRun(o.key) {
 		return false
 	}
 

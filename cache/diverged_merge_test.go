@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// After a partition, Config.Merge decides about the diverged entries first. Here it makes the value "done" win, and
+// After a partition, Format.Merge decides about the diverged entries first. Here it makes the value "done" win, and
 // leaves "again" and "plain" to the ordinary rules.
 func TestMergeDecidesBeforeTheOrdinaryRules(t *testing.T) {
 	deposed, successor := start(t, "a", doneWins), start(t, "b", doneWins)
@@ -43,7 +43,7 @@ func TestMergeDecidesBeforeTheOrdinaryRules(t *testing.T) {
 	}
 }
 
-// Both masters write the same key. The former master's write is lost unless Config.Merge has a result.
+// Both masters write the same key. The former master's write is lost unless Format.Merge has a result.
 func TestMergedEntryIsNotReportedAsLost(t *testing.T) {
 	for value, wantReport := range map[string]string{"done": "", "plain": `the key "shared"`} {
 		t.Run(value, func(t *testing.T) {
@@ -64,7 +64,7 @@ func TestOrphansThatAreNotMerged(t *testing.T) {
 	for name, config := range map[string]func(*Config){
 		"never acknowledged": byQuorum,
 		"older than what was evicted": func(cfg *Config) {
-			cfg.Caches, cfg.WorkflowOf = []Spec{{Name: DefaultName, MaxEntries: 1, Eternal: true}}, bytes.Clone
+			cfg.Caches, cfg.Format.WorkflowOf = []Spec{{Name: DefaultName, MaxEntries: 1, Eternal: true}}, bytes.Clone
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -91,7 +91,7 @@ func TestOrphansThatAreNotMerged(t *testing.T) {
 // divergedMergesTo is a configuration in which each merge has this result.
 func divergedMergesTo(value string, inFlight bool) func(*Config) {
 	return func(cfg *Config) {
-		cfg.Merge = func(_, _ []byte) ([]byte, bool) { return []byte(value), inFlight }
+		cfg.Format.Merge = func(_, _ []byte) ([]byte, bool) { return []byte(value), inFlight }
 	}
 }
 
@@ -99,7 +99,7 @@ func TestMergeReceivesNilOnlyForAMissingEntry(t *testing.T) {
 	for key, want := range map[string]string{"absent": "nil", "empty": "()", "present": "(v)"} {
 		t.Run(key, func(t *testing.T) {
 			m := newAdoptingMaster(t, func(cfg *Config) {
-				cfg.Merge = func(current, _ []byte) ([]byte, bool) {
+				cfg.Format.Merge = func(current, _ []byte) ([]byte, bool) {
 					if current == nil {
 						return []byte("nil"), false
 					}
@@ -117,7 +117,7 @@ func TestMergeReceivesNilOnlyForAMissingEntry(t *testing.T) {
 	}
 }
 
-// Config.Merge always returns an entry in flight here. If both entries are finished, the master ignores that result.
+// Format.Merge always returns an entry in flight here. If both entries are finished, the master ignores that result.
 func TestMergeLeavesAnEntryInFlightOnlyIfOneSideHasItInFlight(t *testing.T) {
 	for _, tt := range []struct {
 		name             string

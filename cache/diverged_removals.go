@@ -96,7 +96,7 @@ func (c *core) hasEnded(t *table, e *entry) bool {
 	case !t.encodesMessage(e.key(), e.value()):
 		return !e.isMessage && t.forbidsEviction()
 	}
-	return c.cfg.Merge != nil && !c.isCompletion(e.value())
+	return c.cfg.Format.Merge != nil && !c.isCompletion(e.value())
 }
 
 // removalOf returns the diverged entry for a removal with the record number n.

@@ -2,7 +2,6 @@ package cache
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
@@ -17,14 +16,8 @@ import (
 // committed. Writers wait for the quorum in a synchronous cache, and in any cache for the runs of workflows and their
 // parts.
 func (c *core) wasNeverAcknowledged(t *table, o *divergedEntry) bool {
-	waited := t.spec.Synchronous || c.cfg.belongsToRun(o.key)
+	waited := t.spec.Synchronous || c.cfg.Format.belongsToRun(o.key)
 	return c.cfg.Quorum && waited && !o.committed
-}
-
-// belongsToRun reports whether a key is that of a workflow's run, or of one of its parts.
-func (cfg *Config) belongsToRun(key string) bool {
-	isRun := cfg.RunPrefix != "" && strings.HasPrefix(key, cfg.RunPrefix)
-	return isRun || cfg.hasPartPrefix(key)
 }
 
 // wasCompleted reports whether this log has finished or removed the key of o since o was written.
@@ -59,7 +52,7 @@ func (c *divergedAdopter) mayHaveCompleted(t *table, o *divergedEntry) bool {
 	}
 
 	// The archive would have the id of completed work. It keeps nothing of a run that another one waits for.
-	isAwaited := c.cfg.Awaited != nil && c.cfg.Awaited(o.key)
+	isAwaited := c.cfg.Format.isAwaited(o.key)
 	if !c.cfg.Quorum && !isAwaited {
 		if forLast, _ := c.wouldArchive(o); forLast {
 			archived, _ := c.archivedSinceFork(o)

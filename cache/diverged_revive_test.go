@@ -265,7 +265,7 @@ func checkRevived(t *testing.T, entries, size int, want ...string) {
 // only listed. The writer of a run waits even in an asynchronous cache.
 func TestUnacknowledgedWorkIsOnlyListed(t *testing.T) {
 	system.MostlyWaits(t)
-	async := func(cfg *Config) { cfg.Quorum, cfg.RunPrefix = true, "run/" }
+	async := func(cfg *Config) { cfg.Quorum, cfg.Format.RunPrefix = true, "run/" }
 	for name, tt := range map[string]struct {
 		config func(*Config)
 		voters Voters
@@ -384,8 +384,8 @@ func (c storeCopy) loseTrack() {
 func TestWriteIsUnacknowledgedOnlyIfItsWriterAwaitedAQuorumInVain(t *testing.T) {
 	withPrefixes := func(cfg *Config) {
 		cfg.Quorum = true
-		cfg.RunPrefix = "run/"
-		cfg.PartPrefix = "part/"
+		cfg.Format.RunPrefix = "run/"
+		cfg.Format.PartPrefix = "part/"
 	}
 
 	for _, tt := range []struct {
@@ -534,7 +534,7 @@ func TestFinishedDivergedEntriesAreNotLoggedAgainIfNoneIsInFlight(t *testing.T) 
 func TestListedWorkIsExaminedOnceInATerm(t *testing.T) {
 	merges := 0
 	m := newAdoptingMaster(t, func(cfg *Config) {
-		cfg.Merge = func(_, _ []byte) ([]byte, bool) {
+		cfg.Format.Merge = func(_, _ []byte) ([]byte, bool) {
 			merges++
 			return nil, false
 		}
@@ -558,7 +558,7 @@ func TestRevivalOfListedWorkStopsWhenTheRoleChanges(t *testing.T) {
 			m := newAdoptingMaster(t)
 			m.list(storeDiverged("1", "v", asInFlight))
 			m.list(storeDiverged("2", "v", asInFlight))
-			m.cache.cfg.Merge = func(_, _ []byte) ([]byte, bool) {
+			m.cache.cfg.Format.Merge = func(_, _ []byte) ([]byte, bool) {
 				change(m)
 				return nil, false
 			}

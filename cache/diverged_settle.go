@@ -8,7 +8,7 @@ import (
 
 // Without a quorum, a former master may have acknowledged changes that the present master lacks. The master settles
 // each by one rule: it applies the change unless it has changed the same key since the two logs diverged. If it has,
-// Config.Merge decides, and what that does not keep is lost. See PROTOCOL.md §10.4.
+// Format.Merge decides, and what that does not keep is lost. See PROTOCOL.md §10.4.
 
 // settlesChangesOf reports whether the master settles the diverged changes in t, which may be nil. The copies of a
 // partly replicated cache are allowed to differ.
@@ -68,7 +68,7 @@ func (c *divergedAdopter) settleInFlight(t *table, o *divergedEntry) {
 
 	// If this master has the key in flight too, its version stays. That only repeats the work of a message. A run can
 	// lose a signal, which nobody sends again. That signal may also be in one of its parts.
-	isRun := c.cfg.belongsToRun(o.key)
+	isRun := c.cfg.Format.belongsToRun(o.key)
 	current := t.peek(t.keyOfDiverged(o))
 	mayLoseData := isRun || !isMessage
 	isInFlightHere := current != nil && current.inFlight
@@ -81,7 +81,7 @@ func (c *divergedAdopter) settleInFlight(t *table, o *divergedEntry) {
 func (c *divergedAdopter) settleFinished(t *table, o *divergedEntry) (mustList bool) {
 	current := t.peek(t.keyOfDiverged(o))
 	isMessage := t.encodesMessage(o.key, o.value)
-	isPart := c.cfg.hasPartPrefix(o.key)
+	isPart := c.cfg.Format.hasPartPrefix(o.key)
 
 	// A part stays in flight for as long as its run needs it, and that run may be this master's version.
 	isNeededPart := isPart && current != nil && current.inFlight

@@ -224,7 +224,7 @@ func TestDivergedEntryThatDoesNotFitIsReported(t *testing.T) {
 
 // A signal may have moved from the record of a run to one of its parts, which only that part shows.
 func TestPartThatBothSidesHaveInFlightIsReportedIfItDiffers(t *testing.T) {
-	deposed, master := splitMasters(t, func(cfg *Config) { cfg.PartPrefix = "part/" }, withWorkflowPrefixes)
+	deposed, master := splitMasters(t, func(cfg *Config) { cfg.Format.PartPrefix = "part/" }, withWorkflowPrefixes)
 	deposed.change("part/1~orders:signal")
 	master.change("part/1~orders:step")
 	deposed.rejoin(master)

@@ -7,20 +7,8 @@ import (
 
 // An amendment replaces the value of an entry, but keeps its age, its expiry and its place in the order of eviction.
 
-// Amender is for package mirror, which passes the format of messages as the function strip.
-//
-// strip returns a value without the details that use spare memory, or nil if that kind of value never has any. The
-// master calls it for the values of the default cache when memory becomes short, and holds its lock meanwhile.
-//
-// predates reports whether the value was written before the entry with another key. The amendment gives the value a
-// new record number, so this is the last chance to find that out.
-func (n *Named) Amender(strip func(value []byte, predates func(key string) bool) []byte) cachetypes.Amender {
-	n.cache.mu.Lock()
-	defer n.cache.mu.Unlock()
-
-	n.cache.reclaimer.strip = strip
-	return amender{n}
-}
+// Amender is for package mirror. Programs cannot use it, because its type is internal.
+func (n *Named) Amender() cachetypes.Amender { return amender{n} }
 
 // amender keeps the methods of [cachetypes.Amender] out of the public API of Named.
 type amender struct{ *Named }

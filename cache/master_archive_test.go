@@ -23,10 +23,10 @@ const (
 func withLargeMessages(t *testing.T) (*instance, *table) {
 	t.Helper()
 	a := openCache(t, withDefaultMemory, evicting)
-	a.cfg.WorkflowOf = func([]byte) []byte { return []byte("orders") }
+	a.cfg.Format.WorkflowOf = func([]byte) []byte { return []byte("orders") }
 	messages := a.local.tableNamed(DefaultName)
-	messages.workflowShares.workflowOf = a.cfg.WorkflowOf
-	a.Archive().SetSummarizer(func(value []byte) (archive.Item, bool) {
+	messages.workflowShares.workflowOf = a.cfg.Format.WorkflowOf
+	a.setSummarize(func(value []byte) (archive.Item, bool) {
 		hash := archive.HashOf(string(value[:8]), "")
 		return archive.Item{Workflow: "orders", Hash: hash, Outcome: bytes.Clone(value)}, true
 	})
@@ -71,13 +71,13 @@ func newSteppedArchiver(t *testing.T) *instance {
 	t.Helper()
 	m := newSteppedMaster(t, func(cfg *Config) {
 		cfg.Caches = append(cfg.Caches, Spec{Name: "other", Eternal: true})
-		cfg.WorkflowOf = func(value []byte) []byte {
+		cfg.Format.WorkflowOf = func(value []byte) []byte {
 			workflow, _, _ := bytes.Cut(value, []byte(" "))
 			return workflow
 		}
 	})
 
-	m.Archive().SetSummarizer(func(value []byte) (archive.Item, bool) {
+	m.setSummarize(func(value []byte) (archive.Item, bool) {
 		words := strings.Fields(string(value))
 		item := archive.Item{Workflow: words[0], Hash: archive.HashOf(words[1], "")}
 		if len(words) > 2 {
@@ -208,7 +208,7 @@ func TestIDsWithoutAPromiseAreEvictedFirst(t *testing.T) {
 
 func TestArchivingNeedsASummarizerAndAMasterThatWrites(t *testing.T) {
 	for name, change := range map[string]func(*instance){
-		"no summarizer": func(m *instance) { m.Archive().SetSummarizer(nil) },
+		"no summarizer": func(m *instance) { m.setSummarize(nil) },
 		"sealed":        func(m *instance) { m.Seal() },
 	} {
 		runInBubble(t, name, func(t *testing.T) {
@@ -246,7 +246,7 @@ func TestMessageThatWasArchivedWithItsNeighbourIsNotDecodedAgain(t *testing.T) {
 		m.finishMessage("orders", "second", "ok")
 		m.archiveMessage("first")
 
-		m.Archive().SetSummarizer(func(value []byte) (archive.Item, bool) {
+		m.setSummarize(func(value []byte) (archive.Item, bool) {
 			t.Errorf("%q is decoded again", value)
 			return archive.Item{}, true
 		})
@@ -477,4 +477,11 @@ func TestLargeArchiveIsRescheduledInSeveralBatchesAfterAPromiseIsRemoved(t *test
 			}
 		}
 	})
+}
+
+// setSummarize replaces Format.Summarize while the cache runs.
+func (c *Cache) setSummarize(summarize func(value []byte) (archive.Item, bool)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.cfg.Format.Summarize = summarize
 }

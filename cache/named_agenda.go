@@ -12,13 +12,10 @@ import (
 )
 
 // agendaReader keeps the methods of [agenda.Store] out of the public API of Named.
-type agendaReader struct {
-	*Named
-	format agenda.Format
-}
+type agendaReader struct{ *Named }
 
 // Agenda is for package mirror and the instance. Programs cannot use it, because its types are internal.
-func (n *Named) Agenda(format agenda.Format) agenda.Store { return agendaReader{n, format} }
+func (n *Named) Agenda() agenda.Store { return agendaReader{n} }
 
 // Due implements [agenda.Store]. It never holds the lock for more than a small batch of entries. It ends early if a
 // snapshot replaces the table meanwhile, which does not happen to a master.
@@ -60,7 +57,7 @@ func (r agendaReader) update(workflow string) (*table, *workflowAgenda) {
 	c.adoptPendingDiverged()
 
 	t := r.table()
-	a := t.agendas.open(workflow, r.format)
+	a := t.agendas.open(workflow, &c.cfg.Format)
 	if !a.isComplete {
 		for i, slot := range slices.Clone(t.inFlight) {
 			c.yieldLock(uint32(i))

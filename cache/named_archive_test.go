@@ -13,7 +13,7 @@ import (
 
 // withOrdersWorkflow makes each value a message of the workflow "orders", so that promises are possible.
 func withOrdersWorkflow(cfg *Config) {
-	cfg.WorkflowOf = func([]byte) []byte { return []byte("orders") }
+	cfg.Format.WorkflowOf = func([]byte) []byte { return []byte("orders") }
 }
 
 // importArchivedIDs writes a segment with these ids to the archive, as an import does.
@@ -90,7 +90,7 @@ func TestPromiseSaysWhyThereCanBeNoArchive(t *testing.T) {
 		want   string
 	}{
 		{"without the default cache", caches("other"), "needs the default cache"},
-		{"without WorkflowOf", func(cfg *Config) { cfg.WorkflowOf = nil }, "WorkflowOf"},
+		{"without WorkflowOf", func(cfg *Config) { cfg.Format.WorkflowOf = nil }, "Config.Format"},
 		{"if its name is taken", caches(DefaultName, archive.Name), "rename that cache"},
 		{"at the limit of caches", caches(allIndexes...), "needs a cache of its own"},
 	} {

@@ -15,7 +15,7 @@ func TestMessageFillCountsTheEntriesThatShareTheLimitOfMessages(t *testing.T) {
 		return nil
 	}
 	ownLimit := func(cfg *Config) {
-		cfg.WorkflowOf = messageID
+		cfg.Format.WorkflowOf = messageID
 		cfg.MaxMessages = 10
 	}
 
@@ -26,7 +26,7 @@ func TestMessageFillCountsTheEntriesThatShareTheLimitOfMessages(t *testing.T) {
 	}{
 		{"a shared limit", evicting, 3},
 		{"a limit of their own", ownLimit, 1},
-		{"maps", func(cfg *Config) { cfg.Maps = &Maps{MessageID: messageID} }, 1},
+		{"maps", func(cfg *Config) { cfg.Maps, cfg.Format.ID = &Maps{}, messageID }, 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			a := start(t, "a", tt.change)

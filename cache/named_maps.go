@@ -74,7 +74,7 @@ func (n *Named) Replaces(key string, value []byte) bool {
 	defer n.cache.mu.Unlock()
 
 	t := n.table()
-	if identity := t.maps.identify(n.name, key, value); identity.isMessage {
+	if identity := t.messageID.identify(n.name, key, value); identity.isMessage {
 		_, ok := n.get(t.messageKey(identity.id))
 		return ok
 	}
@@ -89,7 +89,7 @@ func (n *Named) Map() *Named { return &Named{cache: n.cache, name: n.name, isMap
 
 // hidesMessage reports whether the value is a message that this view of a map leaves out.
 func (n *Named) hidesMessage(key string, value []byte) bool {
-	maps := n.cache.cfg.Maps
-	mayHaveMessages := maps != nil && n.name == DefaultName
-	return n.isMap && mayHaveMessages && maps.isMessage(key, value)
+	cfg := &n.cache.cfg
+	mayHaveMessages := cfg.Maps != nil && n.name == DefaultName
+	return n.isMap && mayHaveMessages && idReader(cfg.Format.ID).isMessage(key, value)
 }

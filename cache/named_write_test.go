@@ -76,7 +76,7 @@ func TestSwapEmptyValue(t *testing.T) {
 }
 
 func TestSwapInAMapComparesWithItsEntry(t *testing.T) {
-	a := start(t, "a", func(cfg *Config) { cfg.Maps = &Maps{MessageID: func([]byte) []byte { return nil }} })
+	a := start(t, "a", func(cfg *Config) { cfg.Maps, cfg.Format.ID = &Maps{}, func([]byte) []byte { return nil } })
 	a.promote(1)
 	a.put("k", "old")
 	entries := a.named().Map()

@@ -29,18 +29,18 @@ func TestSalvage(t *testing.T) {
 	if err := a.named().Remove(t.Context(), "payout"); err != nil {
 		t.Fatal(err)
 	}
-	if lost, _, err := withoutMaps.Salvage(bytes.NewReader(file), a.Terms(), a.Pos().N); len(lost) > 0 || err != nil {
+	if lost, _, err := (Format{}).Salvage(bytes.NewReader(file), a.Terms(), a.Pos().N); len(lost) > 0 || err != nil {
 		t.Errorf("Salvage against the same log = %+v, %v, want nothing", lost, err)
 	}
 
 	other := []cachetypes.LogTerm{{Epoch: 1, Master: InstanceID{1}.String(), From: 1}}
-	lost, shared, err := withoutMaps.Salvage(bytes.NewReader(file), other, 100)
+	lost, shared, err := Format{}.Salvage(bytes.NewReader(file), other, 100)
 	if len(lost) != 1 || !lost[0].InFlight || lost[0].Existed || shared != 0 || err != nil {
 		t.Errorf("Salvage against another log = %+v, %d, %v, want one new entry in flight and no shared record",
 			lost, shared, err)
 	}
 
-	if _, _, err := withoutMaps.Salvage(strings.NewReader("I am no copy of a cache"), nil, 0); err == nil {
+	if _, _, err := (Format{}).Salvage(strings.NewReader("I am no copy of a cache"), nil, 0); err == nil {
 		t.Error("Salvage accepts a file that is not a copy of a cache")
 	}
 }
@@ -68,7 +68,7 @@ func TestSalvageByIdentity(t *testing.T) {
 				_, err = a.named().Write(t.Context(), "o", []byte(now[kind]), kind == ofMessage)
 			case kind == ofEntry:
 				now[kind], err = "", a.named().Map().Remove(t.Context(), "o")
-			case exists && a.cfg.Maps.isMessage(m.Key, m.Value):
+			case exists && idReader(a.cfg.Format.ID).isMessage(m.Key, m.Value):
 				now[kind], err = "", a.named().Remove(t.Context(), m.Key)
 			default:
 				now[kind] = ""
@@ -86,7 +86,7 @@ func TestSalvageByIdentity(t *testing.T) {
 		// The cluster's log ends after each step in turn. The salvaged changes must lead from there to the final state.
 		file := read(t, filepath.Join(a.cfg.Dir, copyFileName))
 		for step, got := range states {
-			lost, _, err := a.cfg.Maps.Salvage(bytes.NewReader(file), a.Terms(), ends[step])
+			lost, _, err := a.cfg.Format.Salvage(bytes.NewReader(file), a.Terms(), ends[step])
 			for _, s := range lost {
 				kind := len(s.Keys()) - 1 // An entry has one key, and a message two.
 				had := states[step][kind]
@@ -118,7 +118,7 @@ func TestSalvageSkipsARecordWithAnImpossibleCacheIndex(t *testing.T) {
 	record := oplog.Record{Op: oplog.OpPut, Cache: MaxCaches, Key: []byte("bad")}
 	file := append(read(t, filepath.Join(a.cfg.Dir, copyFileName)), frame.New(frame.Live, record.Append(body))...)
 
-	lost, _, err := withoutMaps.Salvage(bytes.NewReader(file), nil, 0)
+	lost, _, err := Format{}.Salvage(bytes.NewReader(file), nil, 0)
 	if err != nil || len(lost) != 1 || lost[0].Key != "k" {
 		t.Errorf("Salvage = %+v, %v, want only the entry k", lost, err)
 	}
@@ -131,7 +131,7 @@ func salvageMadeCopy(t *testing.T, file []byte, last uint64) []Salvaged {
 	asMaps(evictWhenFull)(&cfg)
 
 	terms := []cachetypes.LogTerm{{Epoch: 1, Master: madeTerm.term.Instance.String(), From: 1}}
-	lost, _, err := cfg.Maps.Salvage(bytes.NewReader(file), terms, last)
+	lost, _, err := cfg.Format.Salvage(bytes.NewReader(file), terms, last)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -235,7 +235,7 @@ func TestSalvageReturnsAReadErrorWithWhatItHasFound(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			open := func() io.Reader { return io.MultiReader(bytes.NewReader(c.file), iotest.ErrReader(errBrokenDisk)) }
-			lost, _, err := withoutMaps.Salvage(open(), nil, 0)
+			lost, _, err := Format{}.Salvage(open(), nil, 0)
 			wantErrorText(t, err, errBrokenDisk.Error())
 
 			read := 0

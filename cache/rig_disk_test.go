@@ -385,9 +385,6 @@ func partsOfBackup(h BackupHeader, entries []byte) [][]byte {
 	return [][]byte{head, names, frame.New(frame.Snapshot, entries), frame.New(frame.Snapped, sum[:])}
 }
 
-// withoutMaps salvages a file in which each key has only one kind of value.
-var withoutMaps *Maps
-
 // readCopy reads a cache file from Config.Dir and passes every entry to the callback, oldest first. It also
 // recovers what it can from damaged files, such as those that [Cache.SetAside] lists.
 // If reading fails, it passes on the entries up to there, and then returns that error. It also ends with an error if

@@ -43,8 +43,8 @@ func keptIn(dir string) func(*Config) { return func(cfg *Config) { cfg.Dir = dir
 
 // doneWins is a configuration in which the value "done" replaces all others, except for "again" and "plain".
 func doneWins(cfg *Config) {
-	cfg.WorkflowOf = func([]byte) []byte { return []byte("orders") }
-	cfg.Merge = func(current, diverged []byte) ([]byte, bool) {
+	cfg.Format.WorkflowOf = func([]byte) []byte { return []byte("orders") }
+	cfg.Format.Merge = func(current, diverged []byte) ([]byte, bool) {
 		has := func(v string) bool { return string(current) == v || string(diverged) == v }
 		if has("done") && !has("again") && !has("plain") {
 			return []byte("done"), false
@@ -78,13 +78,14 @@ func asMaps(noEviction bool) func(*Config) {
 	return func(cfg *Config) {
 		cfg.MaxBytes = lowestMaxBytes
 		cfg.Caches = []Spec{{Name: DefaultName, MessagesOnly: true, Eternal: true}, {Name: "other", Eternal: true}}
-		cfg.Maps = &Maps{Reserve: true, Evict: !noEviction, MessageID: func(value []byte) []byte {
+		cfg.Maps = &Maps{Reserve: true, Evict: !noEviction}
+		cfg.Format.ID = func(value []byte) []byte {
 			if rest, ok := bytes.CutPrefix(value, []byte("message ")); ok {
 				id, _, _ := bytes.Cut(rest, []byte(" "))
 				return id
 			}
 			return nil
-		}}
+		}
 	}
 }
 
@@ -98,7 +99,7 @@ func blocking(cfg *Config) {
 func messagesApart(cfg *Config) {
 	cfg.Caches = []Spec{{Name: DefaultName, MaxEntries: 2, Eternal: true}}
 	cfg.MaxMessages, cfg.MaxBytes = 20, lowestMaxBytes
-	cfg.WorkflowOf = func(value []byte) []byte {
+	cfg.Format.WorkflowOf = func(value []byte) []byte {
 		if bytes.HasPrefix(value, []byte("message")) {
 			return []byte("orders")
 		}
@@ -138,7 +139,7 @@ func withMaps(noEviction bool, times int64, dir string) func(*Config) {
 
 // withWorkflowPrefixes is a configuration in which a value that begins with "WORKFLOW:" is a message of that workflow.
 func withWorkflowPrefixes(cfg *Config) {
-	cfg.WorkflowOf = func(value []byte) []byte {
+	cfg.Format.WorkflowOf = func(value []byte) []byte {
 		if workflow, _, ok := bytes.Cut(value, []byte(":")); ok {
 			return workflow
 		}

@@ -174,7 +174,7 @@ func TestMemoryLimitCoversBothCopiesTogetherUnlessTheyAreMaps(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			s := openCache(t, withID(1), evicting, func(cfg *Config) {
 				if tt.maps {
-					cfg.Maps = &Maps{MessageID: func([]byte) []byte { return nil }}
+					cfg.Maps, cfg.Format.ID = &Maps{}, func([]byte) []byte { return nil }
 				}
 			})
 			s.limitToLargeEntries(2)

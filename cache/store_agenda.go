@@ -12,7 +12,7 @@ import (
 // agendas has an agenda for each workflow of a table whose due messages have been requested; see package agenda. The
 // table calls remove before each change of an entry, and add afterwards. The zero value has no agenda.
 type agendas struct {
-	format     agenda.Format
+	format     *Format
 	byWorkflow map[string]*workflowAgenda
 	// spareNodes is shared by all trees, because an agenda is never dropped, and so must be small while it is empty.
 	spareNodes *btree.FreeListG[agendaItem]
@@ -63,7 +63,7 @@ func (i agendaItem) precedes(other agendaItem) bool {
 }
 
 // open returns the agenda of a workflow. A new one follows all changes from now on, but is not complete.
-func (all *agendas) open(workflow string, format agenda.Format) *workflowAgenda {
+func (all *agendas) open(workflow string, format *Format) *workflowAgenda {
 	if all.byWorkflow == nil {
 		all.format = format
 		all.byWorkflow = map[string]*workflowAgenda{}

@@ -38,6 +38,7 @@ type archivedEntry struct {
 func (r *replica) useAsArchive(t *table) {
 	t.archived = &archiveState{Catalog: archive.NewCatalog(), ahead: map[uint32]archivedEntry{}}
 	t.maps = nil
+	t.messageID = nil
 	t.workflowShares = workflowShares{archive.WorkflowOf, map[string]*uint32{}}
 	r.archive = t
 }

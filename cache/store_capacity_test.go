@@ -68,7 +68,9 @@ func TestShrinkingFreesNoMoreThanItHasTo(t *testing.T) {
 // A running slave frees unused capacity only if it receives a record.
 func TestReclaimedCapacityIsLoggedOnce(t *testing.T) {
 	m := openMaster(t)
-	m.named().Amender(func(value []byte, _ func(string) bool) []byte { return value })
+	m.mu.Lock()
+	m.cfg.Format.Strip = func(value []byte, _ func(string) bool) []byte { return value }
+	m.mu.Unlock()
 	m.write(strings.Repeat("v", 400), asInFlight, "o-1")
 	m.write(strings.Repeat("v", 200), asInFlight, "o-1")
 	before := m.countRecords(oplog.OpUpdate)
@@ -84,7 +86,9 @@ func TestReclaimedCapacityIsLoggedOnce(t *testing.T) {
 // The mirror takes a finished message for acknowledged only while its record is older than the operator's note.
 func TestReclaimingLeavesTheRecordOfAFinishedEntry(t *testing.T) {
 	m := openMaster(t)
-	m.named().Amender(func(value []byte, _ func(string) bool) []byte { return value })
+	m.mu.Lock()
+	m.cfg.Format.Strip = func(value []byte, _ func(string) bool) []byte { return value }
+	m.mu.Unlock()
 	m.write(strings.Repeat("v", 400), asInFlight, "o-1")
 	m.write(strings.Repeat("v", 200), asFinished, "o-1")
 	want := m.defaultTable().peek("o-1").recordNumber
@@ -135,7 +139,7 @@ func BenchmarkShrink(b *testing.B) {
 func TestFinishedMessageGivesUpTheMemoryThatItTookInFlight(t *testing.T) {
 	m := start(t, "a", func(cfg *Config) {
 		cfg.Caches = []Spec{{Name: DefaultName, Eternal: true}}
-		cfg.WorkflowOf = func([]byte) []byte { return []byte("orders") }
+		cfg.Format.WorkflowOf = func([]byte) []byte { return []byte("orders") }
 	})
 	m.promote(1)
 

@@ -352,7 +352,7 @@ func (t *table) differsFrom(o *divergedEntry) bool {
 // messageKey.
 func (t *table) keyOfDiverged(o *divergedEntry) string {
 	if t.isMessage(o.key, o.value) {
-		return t.messageKey(t.maps.identify(t.spec.Name, o.key, o.value).id)
+		return t.messageKey(t.messageID.identify(t.spec.Name, o.key, o.value).id)
 	}
 	return o.key
 }

@@ -30,7 +30,7 @@ func TestValueIsAMessageOnlyUnderItsOwnIDInTheDefaultCache(t *testing.T) {
 			c := newStoreCopy(t, asMaps(evictWhenFull))
 
 			inTable := c.tableNamed(tt.cache).isMessage(tt.key, []byte(tt.value))
-			identity := c.maps.identify(tt.cache, tt.key, []byte(tt.value))
+			identity := idReader(c.format.ID).identify(tt.cache, tt.key, []byte(tt.value))
 			if inTable != tt.want || identity.isMessage != tt.want {
 				t.Errorf("%q under %q in %s: message = %v for the table and %v for the identity, want %v",
 					tt.value, tt.key, tt.cache, inTable, identity.isMessage, tt.want)

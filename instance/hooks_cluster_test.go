@@ -67,16 +67,16 @@ func (c *hooksCluster) start(name string) *hooksMember {
 	c.processes++
 
 	cfg := cache.Config{
-		Cluster:    "test",
-		Name:       name,
-		Instance:   cache.InstanceID{byte(c.processes), byte(c.processes >> 8)},
-		Bind:       netip.AddrPortFrom(host.Addr(), cachetest.Port),
-		Network:    host,
-		Caches:     []cache.Spec{{Name: cache.DefaultName, Eternal: true}},
-		WorkflowOf: mirror.WorkflowOf,
-		RingBytes:  1 << 20,
-		MaxBytes:   64 << 20,
-		WhenAlone:  cache.AloneBlock, // A master that is cut off commits nothing, as with a quorum.
+		Cluster:   "test",
+		Name:      name,
+		Instance:  cache.InstanceID{byte(c.processes), byte(c.processes >> 8)},
+		Bind:      netip.AddrPortFrom(host.Addr(), cachetest.Port),
+		Network:   host,
+		Caches:    []cache.Spec{{Name: cache.DefaultName, Eternal: true}},
+		Format:    mirror.Format(),
+		RingBytes: 1 << 20,
+		MaxBytes:  64 << 20,
+		WhenAlone: cache.AloneBlock, // A master that is cut off commits nothing, as with a quorum.
 		OnEvent: func(e cache.Event) {
 			if e.Type == cache.EventInStep {
 				m.inSync <- struct{}{}

@@ -11,7 +11,7 @@ import (
 // Release 0.5.0 counts the archive as a map, and evicts from the largest map while all exceed their room.
 func TestArchiveFitsIntoTheRoomOfMapsThatEvict(t *testing.T) {
 	withMap := func(cfg *cache.Config) {
-		cfg.Maps, cfg.MaxBytes = &cache.Maps{MessageID: ID, Reserve: true}, 16<<20
+		cfg.Maps, cfg.MaxBytes = &cache.Maps{Reserve: true}, 16<<20
 		cfg.Caches = append(cfg.Caches, cache.Spec{Name: "stock", Eternal: true})
 	}
 	withTinyMaster(t, withMap, func(t *testing.T, _ *tinyCluster, a *tinyNode) {

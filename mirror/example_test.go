@@ -28,6 +28,7 @@ func Example() {
 			Bind:       netip.MustParseAddrPort("127.0.0.1:0"),
 			Peers:      peers,
 			AutoFollow: true,
+			Format:     mirror.Format(),
 			OnEvent: func(e cache.Event) {
 				if e.Type == cache.EventInStep && name == "a" {
 					noteInSync()

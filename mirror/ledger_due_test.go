@@ -84,21 +84,22 @@ func TestFailedMessagesAreDueAfterExactlyTheirPause(t *testing.T) {
 	})
 }
 
-// countReads counts how often the cache looks into a value for an agenda. It has to be called before the first poll.
-func (n *tinyNode) countReads() (reads *int) {
-	reads = new(int)
-	format := agendaFormat
-	format.WorkflowOf = func(value []byte) []byte {
-		*reads++
-		return WorkflowOf(value)
+// withCountedReads is like withMaster, and counts how often the cache reads the workflow of a value.
+func withCountedReads(t *testing.T, test func(t *testing.T, n *tinyNode, reads *int)) {
+	reads := new(int)
+	count := func(cfg *cache.Config) {
+		cfg.Dir = ""
+		cfg.Caches[0].MaxEntries = 0
+		cfg.Format.WorkflowOf = func(value []byte) []byte {
+			*reads++
+			return WorkflowOf(value)
+		}
 	}
-	n.mirror.agenda = n.mirror.named.Agenda(format)
-	return reads
+	withTinyMaster(t, count, func(t *testing.T, _ *tinyCluster, n *tinyNode) { test(t, n, reads) })
 }
 
 func TestPollThatFindsNothingDueReadsNoRecord(t *testing.T) {
-	withMaster(t, func(t *testing.T, n *tinyNode) {
-		reads := n.countReads()
+	withCountedReads(t, func(t *testing.T, n *tinyNode, reads *int) {
 		n.due("files")
 		n.due("orders")
 		alone := testing.AllocsPerRun(10, func() { n.due("orders") })
@@ -116,8 +117,7 @@ func TestPollThatFindsNothingDueReadsNoRecord(t *testing.T) {
 }
 
 func TestDeliveryCostsTheSameBesideMessagesInFlight(t *testing.T) {
-	withMaster(t, func(t *testing.T, n *tinyNode) {
-		reads := n.countReads()
+	withCountedReads(t, func(t *testing.T, n *tinyNode, reads *int) {
 		n.due("orders")
 		readsOfDelivery := func(id string) int {
 			before := *reads
@@ -261,7 +261,7 @@ func newAgendaModel(t *testing.T, seed uint64) *agendaModel {
 		cfg.Caches = []cache.Spec{{Name: cache.DefaultName, MaxEntries: 10, TimeToLive: 3 * time.Second}}
 		cfg.MaxBytes = 16 << 20
 		if seed%2 == 0 {
-			cfg.Maps = &cache.Maps{MessageID: ID}
+			cfg.Maps = &cache.Maps{}
 		}
 	})
 	c.start("a")

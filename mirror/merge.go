@@ -9,14 +9,14 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
-// Merge is the [cache.Config].Merge for messages. current is the master's record of an id, or nil, and diverged is the
+// merge is the [cache.Format].Merge for messages. current is the master's record of an id, or nil, and diverged is the
 // record of the other side of a split. A workflow that has completed the message on either side has completed it in the
 // result. The result is nil if neither side has completed anything that matters to the other, or if the values are not
 // records of the same message. A record with [Message].PartOf that only the other side has is kept, because its
 // producer was allowed to run.
 //
 // Runs of package flow are not combined, because each consists of several records; see mergeRuns.
-func Merge(current, diverged []byte) (merged []byte, inFlight bool) {
+func merge(current, diverged []byte) (merged []byte, inFlight bool) {
 	theirs, err := Unmarshal(diverged)
 	if err != nil {
 		return nil, false

@@ -13,7 +13,7 @@ func TestMergeTellsAnArchivedCompletionFromAFailure(t *testing.T) {
 	for state, want := range map[State]bool{Done: true, Failed: false} {
 		run, _ := Message{ID: "flow/w/1", State: state, Payload: []byte(`{"flow":1}`)}.MarshalBinary()
 		item, _ := codec.Summarize(run)
-		if merged, _ := Merge(nil, item.Outcome); item.Outcome == nil || (merged != nil) != want {
+		if merged, _ := merge(nil, item.Outcome); item.Outcome == nil || (merged != nil) != want {
 			t.Errorf("the outcome %q of the state %v is merged as %q", item.Outcome, state, merged)
 		}
 	}

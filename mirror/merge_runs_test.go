@@ -39,7 +39,7 @@ func TestUnfinishedRunStandsForAVersionWithTheSameRequests(t *testing.T) {
 		{"a page lacks a step", page + paid, page + paid + step, true},
 		{"a page lacks a signal", page + step, page + paid, false},
 	} {
-		merged, inFlight := Merge(run(tt.ours), run(tt.theirs))
+		merged, inFlight := merge(run(tt.ours), run(tt.theirs))
 		if inFlight != tt.stands || (merged != nil) != tt.stands || (tt.stands && !bytes.Equal(merged, run(tt.ours))) {
 			t.Errorf("%s: the result is %q, in flight: %t; want the master's: %t", tt.name, merged, inFlight, tt.stands)
 		}

@@ -66,7 +66,7 @@ func TestMergeKeepsCompletionsOfBothSides(t *testing.T) {
 		"a parcel has begun only there":    {nil, parcel, parcel},
 		"a parcel is done there":           {parcel, done, done},
 	} {
-		got, inFlight := Merge(encode(tt.current), encode(tt.diverged))
+		got, inFlight := merge(encode(tt.current), encode(tt.diverged))
 		wantInFlight := tt.want != nil && tt.want.State == InFlight && tt.want != parcel
 		if !reflect.DeepEqual(got, encode(tt.want)) || inFlight != wantInFlight {
 			m, _ := Unmarshal(got)
@@ -76,12 +76,12 @@ func TestMergeKeepsCompletionsOfBothSides(t *testing.T) {
 
 	done.Instance = "a" // the fields of later releases follow this one
 	later := append(encode(done), 200, 1, 2)
-	if got, _ := Merge(encode(open), later); !bytes.Equal(got, later) {
+	if got, _ := merge(encode(open), later); !bytes.Equal(got, later) {
 		t.Errorf("the field of a later release is lost: %q", got)
 	}
 	for _, plain := range [][]byte{{}, []byte("paid")} {
-		here, _ := Merge(plain, encode(done))
-		there, _ := Merge(encode(open), plain)
+		here, _ := merge(plain, encode(done))
+		there, _ := merge(encode(open), plain)
 		if here != nil || there != nil {
 			t.Errorf("the plain entry %q is merged: %q, %q", plain, here, there)
 		}

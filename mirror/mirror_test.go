@@ -42,6 +42,7 @@ func start(t *testing.T, name string, change func(*cache.Config)) *side {
 
 	cfg := cache.Config{
 		Cluster: "test", Name: name, Bind: netip.MustParseAddrPort("127.0.0.1:0"), SocketTimeout: time.Second,
+		Format: Format(),
 		OnEvent: func(e cache.Event) {
 			if e.Type == cache.EventInStep {
 				s.inStep <- struct{}{}

@@ -187,7 +187,6 @@ func TestCacheWithoutReplicationRefusesOnlyProducers(t *testing.T) {
 func startSmall(t *testing.T) *side {
 	s := start(t, "a", func(cfg *cache.Config) {
 		cfg.Caches = []cache.Spec{{Name: cache.DefaultName, Eternal: true, MaxEntries: 10}}
-		cfg.WorkflowOf = WorkflowOf
 	})
 	s.promote(t, 1)
 	return s

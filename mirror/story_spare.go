@@ -21,7 +21,7 @@ func (m *Mirror) moveStoryToSpareMemory(msg *codec.Envelope) bool {
 }
 
 // stripSpare returns a message without what uses spare memory, which is its trace and perhaps its story; see
-// [cache.Named.Amender].
+// [cache.Format].Strip.
 func stripSpare(value []byte, predates func(key string) bool) []byte {
 	msg, err := codec.Decode(value)
 	if err != nil {

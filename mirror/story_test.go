@@ -109,7 +109,7 @@ func withSmallMemory(t *testing.T, maxEntries int, test func(*tinyNode)) {
 		cfg.Caches[0].MessagesOnly = true
 		cfg.MaxBytes = 16 << 20
 		cfg.RingBytes = 4 << 20
-		cfg.Maps = &cache.Maps{MessageID: ID}
+		cfg.Maps = &cache.Maps{}
 	}
 	withTinyMaster(t, change, func(t *testing.T, _ *tinyCluster, a *tinyNode) {
 		for n := 0; a.mirror.cacheFill().MaxBytes > 768<<10; n++ {

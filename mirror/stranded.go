@@ -5,7 +5,6 @@ import (
 	"context"
 	"sync"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
@@ -33,20 +32,13 @@ type strandedList struct {
 // removed.
 func (s deliveryStore) Dropped() []string { return s.mirror.ledger.Stranded(maxStranded) }
 
-// summarizeLeaving is the [archive.Summarizer] of the cache, which calls it for the entries that it is about to evict,
-// and for their neighbours.
-func (m *Mirror) summarizeLeaving(value []byte) (archive.Item, bool) {
-	if codec.IsStranded(value) {
-		m.noteLeaving(value)
+// noteLeaving has a stranded message written again if the cache evicts it. The cache calls it for the entries that it
+// is about to evict, and for their neighbours.
+func (m *Mirror) noteLeaving(value []byte) {
+	if !codec.IsStranded(value) {
+		return
 	}
 
-	item, ok := codec.Summarize(value)
-	item.Others = codec.SummarizeOthers(value)
-	return item, ok
-}
-
-// noteLeaving has a stranded message written again if the cache evicts it.
-func (m *Mirror) noteLeaving(value []byte) {
 	list := &m.stranded
 	list.mu.Lock()
 	defer list.mu.Unlock()

@@ -9,7 +9,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/runs"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/testkit"
 )
 
@@ -36,8 +35,7 @@ func openTestCache() (testkit.LoneCache, error) {
 		MaxBytes:    testkit.MaxBytes,
 		MaxInFlight: testkit.MaxInFlight,
 		RingBytes:   testkit.RingBytes,
-		Awaited:     runs.IsChild,
-		PartPrefix:  codec.NotePrefix,
+		Format:      cache.Format{Awaited: codec.IsChildKey, PartPrefix: codec.NotePrefix},
 		Now:         func() time.Duration { return time.Since(began) },
 	})
 	if err != nil {

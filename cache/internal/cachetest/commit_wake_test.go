@@ -19,7 +19,7 @@ var errNoCallback = errors.New("the callback has reported no commit")
 // awaitCallback waits for the commit of all writes so far through a callback.
 func awaitCallback(named *cache.Named) error {
 	outcome := make(chan bool, 1)
-	named.Amender(nil).AfterCommit(func(isCommitted bool) { outcome <- isCommitted })
+	named.Amender().AfterCommit(func(isCommitted bool) { outcome <- isCommitted })
 	if !<-outcome {
 		return errNoCallback
 	}
@@ -157,7 +157,7 @@ func TestFullSocketBlocksNoCaller(t *testing.T) {
 
 		began := time.Now()
 		outcome := make(chan bool, 1)
-		m.master.named.Amender(nil).AfterCommit(func(isCommitted bool) { outcome <- isCommitted })
+		m.master.named.Amender().AfterCommit(func(isCommitted bool) { outcome <- isCommitted })
 		time.Sleep(time.Millisecond)
 		if took := time.Since(began); took > time.Millisecond || len(outcome) > 0 {
 			t.Errorf("after %v the callback has %d outcomes, want none after 1 ms", took, len(outcome))
@@ -190,7 +190,7 @@ func TestCallbackEndsWithoutACommit(t *testing.T) {
 				_, _ = m.master.named.Write(t.Context(), "key", nil, false) // The callback shows a failure.
 				began := time.Now()
 				outcome := make(chan bool, 2)
-				m.master.named.Amender(nil).AfterCommit(func(isCommitted bool) { outcome <- isCommitted })
+				m.master.named.Amender().AfterCommit(func(isCommitted bool) { outcome <- isCommitted })
 				c.fault(m)
 
 				if isCommitted := <-outcome; isCommitted || time.Since(began) != c.after {

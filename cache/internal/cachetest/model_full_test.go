@@ -109,6 +109,28 @@ func idOfOrder(value []byte) []byte {
 	return nil
 }
 
+// orderFormat describes the orders of a fullHistory. The details of an order follow a plus sign.
+var orderFormat = cache.Format{
+	ID: idOfOrder,
+	WorkflowOf: func(value []byte) []byte {
+		if idOfOrder(value) == nil {
+			return nil
+		}
+		return []byte("orders")
+	},
+	Strip: func(value []byte, _ func(string) bool) []byte {
+		if idOfOrder(value) == nil {
+			return nil
+		}
+		stripped, _, _ := bytes.Cut(value, []byte("+"))
+		return stripped
+	},
+	Summarize: func(value []byte) (archive.Item, bool) {
+		hash := archive.HashOf(string(idOfOrder(value)), "")
+		return archive.Item{Workflow: "orders", Hash: hash, Outcome: []byte(":done")}, true
+	},
+}
+
 func (h *fullHistory) configOf(name string) cache.Config {
 	began := time.Now()
 	cfg := cache.Config{
@@ -119,16 +141,11 @@ func (h *fullHistory) configOf(name string) cache.Config {
 		MaxBytes:  16 << 20,
 		RingBytes: 4 << 20,
 		Now:       func() time.Duration { return time.Since(began) },
-		WorkflowOf: func(value []byte) []byte {
-			if idOfOrder(value) == nil {
-				return nil
-			}
-			return []byte("orders")
-		},
+		Format:    orderFormat,
 	}
 
 	if h.seed&seedHasMaps != 0 {
-		cfg.Maps = &cache.Maps{MessageID: idOfOrder, Reserve: true, Evict: true}
+		cfg.Maps = &cache.Maps{Reserve: true, Evict: true}
 	}
 	if h.seed&seedHasSmallWitness != 0 {
 		cfg.Follower = name == "c"
@@ -151,17 +168,7 @@ func (h *fullHistory) start(c *fullCopy) {
 	c.named, err = c.Named(cache.DefaultName)
 	h.must(err)
 
-	c.amender = c.named.Amender(func(value []byte, _ func(string) bool) []byte {
-		if idOfOrder(value) == nil {
-			return nil
-		}
-		stripped, _, _ := bytes.Cut(value, []byte("+"))
-		return stripped
-	})
-	c.Archive().SetSummarizer(func(value []byte) (archive.Item, bool) {
-		hash := archive.HashOf(string(idOfOrder(value)), "")
-		return archive.Item{Workflow: "orders", Hash: hash, Outcome: []byte(":done")}, true
-	})
+	c.amender = c.named.Amender()
 
 	running, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})

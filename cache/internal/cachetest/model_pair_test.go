@@ -83,7 +83,7 @@ func (h *pairHistory) pairConfigOf(name string) cache.Config {
 		cfg.Caches[0].MessagesOnly = true
 	}
 
-	cfg.Merge = func(current, diverged []byte) ([]byte, bool) {
+	cfg.Format.Merge = func(current, diverged []byte) ([]byte, bool) {
 		for _, value := range [][]byte{current, diverged} {
 			if bytes.Contains(value, []byte(":done")) {
 				return value, false

@@ -30,8 +30,8 @@ func Schedule(seed uint64, disks string, debug bool) *Lab {
 	}
 	caches := []cache.Spec{async, sync, short, bulk, read, orders}
 	l := NewLab(LabConfig{Seed: seed, Debug: debug, Disks: disks, Caches: caches, Change: func(cfg *cache.Config) {
-		cfg.Merge = mergeOrders
-		cfg.WorkflowOf = func([]byte) []byte { return []byte("orders") }
+		cfg.Format.Merge = mergeOrders
+		cfg.Format.WorkflowOf = func([]byte) []byte { return []byte("orders") }
 		cfg.WhenAlone = alone
 		cfg.MaxInFlight = 6
 		if secret {

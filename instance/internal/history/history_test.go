@@ -319,7 +319,8 @@ func TestHistoryGaps(t *testing.T) {
 
 // An entry that `cache put` has finished counts as done, although no hook wrote it.
 func TestHistoryCountsOutcomes(t *testing.T) {
-	c, err := cache.Open(cache.Config{Cluster: "test", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0")})
+	bind := netip.MustParseAddrPort("127.0.0.1:0")
+	c, err := cache.Open(cache.Config{Cluster: "test", Name: "a", Bind: bind, Format: mirror.Format()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
-	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/findings"
 )
@@ -35,7 +34,6 @@ func (f *splitFile) handle(ctx context.Context) error {
 
 func tenEntries(cfg *cache.Config) {
 	cfg.Caches = []cache.Spec{{Name: cache.DefaultName, MaxEntries: 10, Eternal: true}}
-	cfg.WorkflowOf = mirror.WorkflowOf
 }
 
 // evictEnded completes enough orders to evict the other ended messages from a cache with tenEntries.

@@ -44,6 +44,7 @@ func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 	t.Cleanup(func() { m.must(record.CheckTransitions()) })
 
 	cfg := cache.Config{Cluster: "test", Bind: netip.MustParseAddrPort("127.0.0.1:0"), SocketTimeout: time.Minute}
+	cfg.Format = mirror.Format()
 	for _, option := range options {
 		option(&cfg)
 	}

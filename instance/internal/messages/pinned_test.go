@@ -91,6 +91,7 @@ func loneMasterWith(t *testing.T, entries []pinnedEntry) *API {
 		Name:    "a",
 		Bind:    netip.AddrPortFrom(host.Addr(), 4448),
 		Network: host,
+		Format:  mirror.Format(),
 		Now:     func() time.Duration { return time.Since(began) },
 	})
 	check(t, err)

@@ -10,14 +10,13 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
-	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 // keeping limits the number of finished messages.
 func keeping(n int) func(*cache.Config) {
 	return func(cfg *cache.Config) {
 		cfg.Caches = []cache.Spec{{Name: cache.DefaultName, MaxEntries: n, Eternal: true}}
-		cfg.WorkflowOf, cfg.MaxBytes = mirror.WorkflowOf, 1<<30
+		cfg.MaxBytes = 1 << 30
 	}
 }
 

@@ -73,7 +73,7 @@ func (b *block) hasExpired(now time.Time) bool {
 
 // updateBlocks reads the blocks whose results may be out of date.
 func (s *Sweeper) updateBlocks(a *API) {
-	var inFlight agenda.Blocks = a.entries.Agenda(agenda.Format{})
+	var inFlight agenda.Blocks = a.entries.Agenda()
 	versions := inFlight.Versions()
 
 	if present := a.readPremises(); !reflect.DeepEqual(present, s.premises) || len(versions) < len(s.blocks) {

@@ -18,15 +18,6 @@ type Turn struct {
 	Never bool
 }
 
-// Format describes the format of messages to the cache, which does not know it. The cache holds its lock while it calls
-// these functions, so they must be quick. Their results may depend only on the value.
-type Format struct {
-	// WorkflowOf returns the name of a message's workflow.
-	WorkflowOf func(value []byte) []byte
-	// TurnOf returns the turn of a message, or false if the value belongs in no agenda.
-	TurnOf func(value []byte) (Turn, bool)
-}
-
 // Store has the agendas of one named cache.
 type Store interface {
 	// Due yields the value and the age of each message of the workflow that is due, in the order of their turns. The
@@ -42,7 +33,7 @@ type Store interface {
 }
 
 // Blocks divides the entries in flight into blocks of up to 256, so that a reader can skip those that have not changed.
-// It omits the entries of durable workflows, and needs no [Format].
+// It omits the entries of durable workflows.
 type Blocks interface {
 	// Versions returns a number for each block, which changes if one of its entries is written or removed, or gets a
 	// diverged version. An entry that has come and gone need not change it. A block with the version 0 is empty.

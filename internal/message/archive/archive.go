@@ -32,18 +32,15 @@ type Item struct {
 	Outcome []byte
 	// Age is set by Store.Find. It is the age of the item's segment, so the record was at least as old.
 	Age time.Duration
-	// Others is set by a [Summarizer]. It has the items of the other workflows that have completed the record's id.
+	// Others is set by cache.Format.Summarize. It has the items of the other workflows that have completed the id.
 	Others []Item
 }
 
-// Summarizer returns what remains of a value in the default cache. ok is false if such a value is never archived. It
-// runs under the cache's lock, so it must not block, call the cache, or keep the value.
-type Summarizer func(value []byte) (_ Item, ok bool)
-
 // Store is the archive of one cache. Its methods are safe for concurrent use, and none waits for a commit.
 type Store interface {
-	// SetSummarizer must be called before the cache becomes master.
-	SetSummarizer(Summarizer)
+	// OnSummary sets a callback for each value that the cache summarizes, which includes all that it is about to evict.
+	// The callback runs under the cache's lock, so it must not block, call the cache, or keep the value.
+	OnSummary(observe func(value []byte))
 
 	// Create creates the archive's cache on a master, so that entries can be imported before the first call of Promise.
 	Create()

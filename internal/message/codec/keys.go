@@ -22,6 +22,16 @@ const (
 // IsNoteKey reports whether a key begins with NotePrefix. Lists of messages leave such keys out.
 func IsNoteKey(key string) bool { return strings.HasPrefix(key, NotePrefix) }
 
+// IsChildKey reports whether a key has the form of a child run's, flow/WORKFLOW/PARENT/(WORKFLOW)#n.
+func IsChildKey(key string) bool {
+	return strings.HasPrefix(key, RunPrefix) && StartsChild(key[strings.LastIndexByte(key, '/')+1:])
+}
+
+// StartsChild reports whether the step of a run has the form (WORKFLOW)#n.
+func StartsChild(step string) bool {
+	return strings.HasPrefix(step, "(") && strings.Contains(step, ")#")
+}
+
 // SecondKey returns the key of a message whose id another workflow has used first.
 func SecondKey(workflow, id string) string { return id + " (" + workflow + ")" }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
-	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 // unreadTerm returns a term that has read nothing yet. Its cache has the run "open", and the runs "0", "1" and so on,
@@ -107,10 +106,7 @@ func TestRemovedSleeperIsForgotten(t *testing.T) {
 // of its journal.
 func TestRunThatIsDoneOnTheOtherSideOfASplitStaysDone(t *testing.T) {
 	t.Parallel()
-	a, b := pair(t, func(cfg *cache.Config) {
-		cfg.Merge = mirror.Merge
-		cfg.CommitsInMemory = true
-	})
+	a, b := pair(t, func(cfg *cache.Config) { cfg.CommitsInMemory = true })
 	a.start("1")
 
 	term := cache.Reign{Epoch: 2, Instance: b.cache().Instance()}
@@ -139,8 +135,6 @@ func TestSignalOnTheOtherSideOfASplitIsReportedAsLost(t *testing.T) {
 	t.Parallel()
 	reports := make(chan cache.Event, 16)
 	a, b := pair(t, func(cfg *cache.Config) {
-		cfg.Merge = mirror.Merge
-		cfg.RunPrefix = codec.RunPrefix
 		cfg.CommitsInMemory = true
 		forward := cfg.OnEvent
 		cfg.OnEvent = func(e cache.Event) {

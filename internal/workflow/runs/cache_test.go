@@ -144,7 +144,7 @@ func TestScheduleThatReturnsBeginsAnew(t *testing.T) {
 
 // The ids of a quiet workflow stay known on the next master too, and are forgotten in order.
 func TestBusyWorkflowLeavesAQuietOneItsShare(t *testing.T) {
-	for name, maps := range map[string]*cache.Maps{"command": nil, "package ha": {MessageID: codec.ID}} {
+	for name, maps := range map[string]*cache.Maps{"command": nil, "package ha": {}} {
 		t.Run(name, func(t *testing.T) {
 			a, b := pair(t, func(c *cache.Config) {
 				c.Caches, c.Maps = []cache.Spec{{Name: cache.DefaultName, MaxEntries: 40, Eternal: true}}, maps

@@ -244,7 +244,7 @@ func (t *term) anyDescendant(parent *Record, found func(*Record) bool) bool {
 
 // wakeAncestors wakes the runs that may be waiting in awaitDescendants for the run with this key.
 func (t *term) wakeAncestors(key string) {
-	for IsChild(key) {
+	for codec.IsChildKey(key) {
 		key = t.store.parentByKey(key)
 		if rec, _ := t.newestRecord(key); rec == nil || !rec.compensating() || !rec.Listens {
 			continue

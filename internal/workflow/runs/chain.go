@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
@@ -27,7 +28,7 @@ var aliasSuffix = regexp.MustCompile(`~[0-9a-f]{32}$`)
 func aliasOf(head string) string {
 	var origin string
 	for _, part := range slices.Backward(strings.Split(head, "/")) {
-		if !startsChild(part) {
+		if !codec.StartsChild(part) {
 			origin = strings.TrimLeft(aliasSuffix.ReplaceAllString(part, ""), " ")
 			break
 		}
@@ -40,7 +41,7 @@ func aliasOf(head string) string {
 // key returns the idempotency key of a step. If the step starts a child, the key is short enough to be its id.
 func (a *attempt) key(slot string) string {
 	key := a.run.rec.stepKey(slot)
-	if len(key) <= flowapi.MaxID || !startsChild(slot) {
+	if len(key) <= flowapi.MaxID || !codec.StartsChild(slot) {
 		return key
 	}
 

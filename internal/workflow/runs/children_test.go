@@ -13,6 +13,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/flow"
 	"github.com/interlok-ha/interlok-ha/internal/host/timing"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 func (l *lab) succeed(err error) {
@@ -161,7 +162,7 @@ func TestChildIsListedBeforeItIsStored(t *testing.T) {
 		listed := slices.IndexFunc(l.log, func(w written) bool {
 			return strings.Contains(string(w.value), `"type":"child"`)
 		})
-		stored := slices.IndexFunc(l.log, func(w written) bool { return IsChild(w.key) })
+		stored := slices.IndexFunc(l.log, func(w written) bool { return codec.IsChildKey(w.key) })
 		if listed < 0 || stored < listed {
 			t.Errorf("write %d lists the child, and write %d stores it, want them in that order", listed, stored)
 		}

@@ -50,16 +50,6 @@ func SplitStepKey(key string) (run, step string) {
 	return codec.RunPrefix + run, key[cut+1:]
 }
 
-// IsChild reports whether a key of the cache has the form of a child's, flow/WORKFLOW/PARENT/(WORKFLOW)#n.
-func IsChild(key string) bool {
-	return strings.HasPrefix(key, codec.RunPrefix) && startsChild(key[strings.LastIndexByte(key, '/')+1:])
-}
-
-// startsChild reports whether a step has the form (WORKFLOW)#n.
-func startsChild(slot string) bool {
-	return strings.HasPrefix(slot, "(") && strings.Contains(slot, ")#")
-}
-
 // runOf returns the workflow and the id of the run with this key.
 func runOf(key string) flowapi.Run {
 	workflow, id, _ := strings.Cut(strings.TrimPrefix(key, codec.RunPrefix), "/")

@@ -118,8 +118,8 @@ func (l *lab) elect() {
 	host, began := cachetest.NewFabric(1).Host("a"), time.Now()
 	c, err := cache.Open(cache.Config{
 		Cluster: "lab", Name: "a", Network: host, Bind: netip.AddrPortFrom(host.Addr(), 0), MaxBytes: l.memory,
-		MaxInFlight: labInFlight, Awaited: IsChild,
-		RingBytes: 1 << 20, PartPrefix: codec.NotePrefix, Now: func() time.Duration { return time.Since(began) },
+		MaxInFlight: labInFlight, Format: cache.Format{Awaited: codec.IsChildKey, PartPrefix: codec.NotePrefix},
+		RingBytes: 1 << 20, Now: func() time.Duration { return time.Since(began) },
 	})
 	if err != nil || c.Promote(cache.Reign{Epoch: uint64(l.writes + 1), Instance: c.Instance()}) != nil {
 		panic(err)

@@ -271,7 +271,7 @@ func (t *term) awaitsOwnLane(a *attempt, s *step) bool {
 // childInOwnWorkflow returns the unfinished child whose end is the given signal, if the child has the workflow of its
 // parent. Otherwise it returns nil.
 func (t *term) childInOwnWorkflow(parent *attempt, signal string) *run {
-	if !startsChild(signal) {
+	if !codec.StartsChild(signal) {
 		return nil
 	}
 

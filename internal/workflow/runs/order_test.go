@@ -220,7 +220,7 @@ func TestStuckKeyLeavesRoomForOthers(t *testing.T) {
 	for name, limit := range map[string]func(*cache.Config){
 		"entries": func(c *cache.Config) {
 			c.MaxInFlight = 300
-			c.Awaited = IsChild
+			c.Format.Awaited = codec.IsChildKey
 		},
 		"bytes": func(c *cache.Config) {
 			c.MaxBytes = 16 << 20

@@ -12,7 +12,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	messages "github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 	"github.com/interlok-ha/interlok-ha/mirror"
@@ -32,8 +31,7 @@ type side struct {
 func newSide(t *testing.T, name string, change func(*cache.Config)) *side {
 	t.Helper()
 	s := &side{t: t, inSync: make(chan struct{}, 16), tasks: make(chan flowapi.Task, 2000)}
-	cfg := cache.Config{Cluster: "test", Name: name, SocketTimeout: time.Minute, PartPrefix: codec.NotePrefix}
-	cfg.WorkflowOf = mirror.WorkflowOf
+	cfg := cache.Config{Cluster: "test", Name: name, SocketTimeout: time.Minute, Format: mirror.Format()}
 	cfg.Bind = netip.MustParseAddrPort("127.0.0.1:0")
 	cfg.OnEvent = func(e cache.Event) {
 		if e.Type == cache.EventInStep {

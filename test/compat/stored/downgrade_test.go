@@ -55,7 +55,8 @@ func TestMessageUnderBothKeysHasItsNewerValue(t *testing.T) {
 		Name:    "a",
 		Bind:    netip.MustParseAddrPort("127.0.0.1:0"),
 		Dir:     filepath.Join(dir, "state", "a"),
-		Maps:    &cache.Maps{MessageID: mirror.ID},
+		Maps:    &cache.Maps{},
+		Format:  mirror.Format(),
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -181,7 +181,7 @@ func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 		return err
 	}
 
-	lost, shared, damage := (&cache.Maps{MessageID: codec.ID}).Salvage(in, log.Terms, log.Seq)
+	lost, shared, damage := cache.Format{ID: codec.ID}.Salvage(in, log.Terms, log.Seq)
 	if readErr, isUnreadable := errors.AsType[*fs.PathError](damage); isUnreadable {
 		return unreadableError(readErr, len(lost))
 	}
