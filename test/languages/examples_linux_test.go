@@ -30,7 +30,7 @@ func wantOnlyShipmentRepeated(t *testing.T, p *partner, order string) {
 	}
 }
 
-func TestJavaThroughAKill(t *testing.T) {
+func TestJavaThroughASlowCallAndAKill(t *testing.T) {
 	system.Test(t)
 	t.Parallel()
 
@@ -39,6 +39,7 @@ func TestJavaThroughAKill(t *testing.T) {
 	lab.Do(t, ".", "javac", "-d", classes, example(t, "Orders.java"))
 
 	p := newPartner(t)
+	p.slowCall("charge", "o-17")
 	awaitShipment := p.trapCall("ship", "o-17")
 	_, master, url := startThree(t, p, "java", "-XX:TieredStopAtLevel=1", "-cp", classes, "Orders")
 
@@ -58,11 +59,12 @@ func TestJavaThroughAKill(t *testing.T) {
 	wantOnlyShipmentRepeated(t, p, "o-17")
 }
 
-func TestShellThroughAKill(t *testing.T) {
+func TestShellThroughASlowCallAndAKill(t *testing.T) {
 	system.Test(t)
 	t.Parallel()
 
 	p := newPartner(t)
+	p.slowCall("charge", "o-18")
 	awaitShipment := p.trapCall("ship", "o-18")
 
 	// The script starts when the cluster is complete, and the command stays when the script has ended.

@@ -31,6 +31,8 @@ func TestMain(m *testing.M) {
 // lease is that of init, which outlasts the pauses of a busy machine.
 var lease = []string{"failover.delay=200", "failover.retries=15"}
 
+const longerThanLease = 3500 * time.Millisecond
+
 // startAlone starts a master without a command, and returns its cluster and its socket.
 func startAlone(t *testing.T) (_ *lab.Cluster, socket string) {
 	c := lab.New(t, lease...)
@@ -65,6 +67,8 @@ type partner struct {
 	// trap is the call whose first try gets no answer. trapped is closed when it has arrived.
 	trap    [2]string
 	trapped chan struct{}
+	// slow is the call that takes longer than the lease.
+	slow [2]string
 }
 
 func newPartner(t *testing.T) *partner {
@@ -93,11 +97,15 @@ func (p *partner) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if isTrapped {
 		close(p.trapped)
 	}
+	isSlow := call == p.slow
 	p.mu.Unlock()
 
 	if isTrapped {
 		<-r.Context().Done()
 		return
+	}
+	if isSlow {
+		time.Sleep(longerThanLease)
 	}
 	time.Sleep(20 * time.Millisecond) // A real call takes time, so that a stop meets some in progress.
 	_, _ = fmt.Fprint(w, action, `/"`, order)
@@ -105,6 +113,13 @@ func (p *partner) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // receiptOf returns the answer to a charge. Its quote has to survive the JSON of each client.
 func receiptOf(order string) string { return `charge/"` + order }
+
+// slowCall makes each try of a call take longer than the lease.
+func (p *partner) slowCall(action, order string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.slow = [2]string{action, order}
+}
 
 // trapCall lets the first try of a call hang. It returns a function that waits until that call has arrived.
 func (p *partner) trapCall(action, order string) (await func()) {
