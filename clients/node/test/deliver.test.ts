@@ -6,6 +6,7 @@ import { once } from "node:events";
 import { request } from "node:http";
 import { test } from "node:test";
 import { setImmediate as yieldToIO } from "node:timers/promises";
+import { runInNewContext } from "node:vm";
 import { deliver, isPermanent, type Message, permanent } from "../src/index.ts";
 
 const workflow = "tests";
@@ -149,7 +150,11 @@ test("a result that JSON would change gives the message up", async () => {
     [[undefined], /"0" is undefined/],
     [1n, /a bigint/],
     [cycle, /circular/],
-    ["\ud800", /surrogate/],
+    [new (class Order {})(), /the class Order/],
+    [new (class Items extends Array {})(), /the class Items/],
+    [Object.create({ inherited: 1 }), /JSON would change/],
+    [runInNewContext("({ paidAt: new Date() })"), /"paidAt" is an object of the class Date/],
+    [Buffer.from("receipt"), /the class Buffer/],
     ["x".repeat(70_000), /the limit is 65536/],
     ["x".repeat(1_100_000), /more than 1048576 bytes/],
   ];
@@ -160,6 +165,65 @@ test("a result that JSON would change gives the message up", async () => {
     await assert.rejects(deliver(workflow, id, handler), failure("ordinary", text));
     await assert.rejects(deliver(workflow, id, () => fail("ran again")), failure("ordinary", text));
   }
+});
+
+test("whatever JSON preserves is content, a result and a value", async () => {
+  const cases: [unknown, unknown][] = [
+    [Object.assign(Object.create(Object.create(null)), { shop: "north" }), { shop: "north" }], // Fastify's query
+    [runInNewContext("({ items: [{ count: 1 }] })"), { items: [{ count: 1 }] }],
+  ];
+
+  for (const [value, want] of cases) {
+    const id = randomUUID();
+    const first = deliver(workflow, id, ({ effect }) => effect("read", () => value).then(() => fail("down")), value);
+    await assert.rejects(first, failure("ordinary", /^down$/));
+    assert.deepEqual(await deliver(workflow, id, ({ effect }) => effect("read", () => fail("ran again")), want), want);
+    assert.deepEqual(await deliver(workflow, id, () => fail("ran again"), value), want);
+  }
+});
+
+test("bytes are content, and only the bytes count", async () => {
+  const id = randomUUID();
+  const bytes = new Uint8Array(2 << 20).fill(7); // No request could carry them.
+  assert.equal(await deliver(workflow, id, () => "first", Buffer.from(bytes)), "first");
+
+  const inLargerBuffer = Buffer.concat([Buffer.from("other"), bytes]).subarray(5);
+  for (const same of [bytes, bytes.buffer, new DataView(bytes.buffer), inLargerBuffer]) {
+    assert.equal(await deliver(workflow, id, () => fail("ran again"), same), "first");
+  }
+  for (const other of [bytes.with(0, 8), { file: bytes }, new Uint8Array()]) {
+    await assert.rejects(deliver(workflow, id, () => fail("ran again"), other), failure("permanent", /other content/));
+  }
+});
+
+test("an ordinary error is stored with its causes, and without its other fields", async () => {
+  const refused = (address: string): Error => Object.assign(new Error(`connect ${address}`), { code: "ECONNREFUSED" });
+  const cycle = new Error("again");
+  cycle.cause = cycle;
+  const cases: [unknown, string][] = [
+    [new TypeError("fetch failed", { cause: refused("::1") }), "fetch failed: connect ::1 (ECONNREFUSED)"],
+    [new AggregateError([new Error("first"), new Error("second")]), "AggregateError: first: second"],
+    [new Error("charge: down", { cause: new Error("down") }), "charge: down"],
+    [{ message: "declined", code: 402, token: "secret" }, "declined (402)"],
+    [Object.assign(Object.create(null), { token: "secret" }), "an object without a message or a code"],
+    [runInNewContext("new Error('outer', { cause: 'inner' })"), "outer: inner"],
+    [cycle, "again"],
+  ];
+
+  for (const [thrown, want] of cases) {
+    const id = randomUUID();
+    const delivery = deliver(workflow, id, ({ effect }) => effect("charge", () => Promise.reject(thrown)));
+    await assert.rejects(delivery, (error) => error === thrown);
+
+    const shown = await operate("GET", `/v1/messages/show?id=${id}`);
+    assert.ok(shown.includes(JSON.stringify(want)), `${shown} lacks ${want}`);
+    assert.doesNotMatch(shown, /secret/);
+  }
+});
+
+test("a permanent error is stored without its causes", async () => {
+  const declined = permanent(new Error("declined", { cause: new Error("the address of the bank") }));
+  await assert.rejects(deliver(workflow, randomUUID(), () => Promise.reject(declined)), { message: "declined" });
 });
 
 test("a handler whose value JSON would change can be mended", async () => {
