@@ -50,21 +50,22 @@ func installGuide(t *testing.T) (project string) {
 
 	project = filepath.Join(home, "shop")
 	must(t, os.Mkdir(project, 0o700))
-	install := strings.ReplaceAll(guideBlocks(t, "sh")[0], "$HOME", home)
+	commands := guideBlocks(t, "sh")
+	install := strings.ReplaceAll(commands[0], "$HOME", home) + commands[3]
 	lab.Do(t, project, "env", "npm_config_audit=false", "npm_config_prefer_offline=true", "sh", "-ec", install)
 
-	for i, name := range []string{"partner.js", "shop.js"} {
+	for i, name := range []string{"partner.js", "shop.js", "fulfil.js", "worker.js", "fulfil.test.js"} {
 		must(t, os.WriteFile(filepath.Join(project, name), []byte(guideBlocks(t, "js")[i]), 0o600))
 	}
 	return project
 }
 
-// variant returns a folder inside the project with its shop.js, and the files of testdata.
+// variant returns a folder inside the project with its programs, and the files of testdata.
 func variant(t *testing.T, project string) string {
 	dir, err := os.MkdirTemp(project, "variant")
 	must(t, err)
 	must(t, os.CopyFS(dir, os.DirFS("testdata")))
-	lab.Do(t, project, "cp", "shop.js", dir)
+	lab.Do(t, project, "cp", "shop.js", "fulfil.js", "worker.js", dir)
 	return dir
 }
 
@@ -75,6 +76,9 @@ func TestNode(t *testing.T) {
 
 	t.Run("guide", func(t *testing.T) { followGuide(t, project) })
 	t.Run("load", func(t *testing.T) { switchAndKillUnderLoad(t, variant(t, project)) })
+	t.Run("evicted receipt", func(t *testing.T) { repeatAnEvictedOrder(t, project) })
+	t.Run("unit test", func(t *testing.T) { runUnitTest(t, project) })
+	t.Run("queue", func(t *testing.T) { switchAndKillAWorker(t, variant(t, project)) })
 	t.Run("beside Go", func(t *testing.T) { shareOrdersWithGo(t, variant(t, project)) })
 }
 
@@ -107,6 +111,37 @@ func followGuide(t *testing.T, project string) {
 	got := lab.Do(t, project, "env", port, path, socket, "no_proxy=*", "bash", "-ec", script)
 	if !regexp.MustCompile("(?s)" + strings.TrimSpace(want)).MatchString(got) {
 		t.Errorf("the guide's commands print:\n%s\nwant:\n%s", got, want)
+	}
+}
+
+// repeatAnEvictedOrder checks the guide's answer for an order of which the cluster remembers only the id.
+func repeatAnEvictedOrder(t *testing.T, project string) {
+	t.Parallel()
+	const entries = 100
+	c := lab.New(t, append([]string{fmt.Sprint("failover.cache.max.entries=", entries)}, lease...)...)
+	port := system.FreePort(t)
+	c.Run(lab.Run{Name: "a", Command: []string{"node", project + "/shop.js"}, Env: []string{fmt.Sprint("PORT=", port)}})
+
+	url := fmt.Sprintf("http://127.0.0.1:%d/orders", port)
+	for n := range 2 * entries {
+		place(t, url, fmt.Sprint("o-", n), `{"item":"kettle"}`)
+	}
+
+	got := lab.Do(t, ".", "curl", "-si", "--noproxy", "*", "-H", "Account: ann", "-H", "Idempotency-Key: o-0",
+		"--json", `{"item":"kettle"}`, url)
+	for _, want := range []string{"HTTP/1.1 208", "idempotent-replayed-body: omitted"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("the response to the repeated order lacks %q:\n%s", want, got)
+		}
+	}
+}
+
+// runUnitTest runs the guide's unit test, which has no instance.
+func runUnitTest(t *testing.T, project string) {
+	t.Parallel()
+	got := lab.Do(t, project, "env", "-u", "INTERLOK_HA_SOCKET", "node", "--test", "--test-reporter=tap")
+	if !strings.Contains(got, "ok 1 - an order that is already charged") {
+		t.Errorf("the guide's test has not run:\n%s", got)
 	}
 }
 
