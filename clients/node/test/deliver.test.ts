@@ -168,9 +168,11 @@ test("a result that JSON would change gives the message up", async () => {
 });
 
 test("whatever JSON preserves is content, a result and a value", async () => {
+  const half = "thanks 😀".slice(0, 8);
   const cases: [unknown, unknown][] = [
     [Object.assign(Object.create(Object.create(null)), { shop: "north" }), { shop: "north" }], // Fastify's query
     [runInNewContext("({ items: [{ count: 1 }] })"), { items: [{ count: 1 }] }],
+    [{ [half]: half }, { [half]: half }],
   ];
 
   for (const [value, want] of cases) {
@@ -180,6 +182,13 @@ test("whatever JSON preserves is content, a result and a value", async () => {
     assert.deepEqual(await deliver(workflow, id, ({ effect }) => effect("read", () => fail("ran again")), want), want);
     assert.deepEqual(await deliver(workflow, id, () => fail("ran again"), value), want);
   }
+});
+
+test("content that differs only in half an emoji is other content", async () => {
+  const id = randomUUID();
+  await deliver(workflow, id, () => "first", "😀".slice(0, 1));
+  const other = deliver(workflow, id, () => fail("ran again"), "🤔".slice(0, 1));
+  await assert.rejects(other, failure("permanent", /other content/));
 });
 
 test("bytes are content, and only the bytes count", async () => {

@@ -35,6 +35,8 @@ func beginDelivery(d admin.Deliveries, pid int, body []byte) (any, error) {
 	if err := decodeDelivery(body, &request); err != nil {
 		return nil, err
 	}
+
+	request.Content = spellHalves(request.Content)
 	return d.Begin(pid, request)
 }
 
@@ -94,10 +96,13 @@ func (a *api) deliver(w http.ResponseWriter, r *http.Request) (any, error) {
 	return deliveryMethods[r.URL.Path](deliveries, pid, body)
 }
 
-// decodeDelivery decodes the body of a request. It rejects invalid Unicode, because replacing that would give two
-// messages the same id.
+// decodeDelivery decodes the body of a request. It rejects invalid Unicode in a text, because replacing that would give
+// two messages the same id.
 func decodeDelivery(body []byte, request any) error {
 	err := json.Unmarshal(body, request, json.RejectUnknownMembers(true))
+	if err != nil && hasValidTexts(body) {
+		err = json.Unmarshal(body, request, json.RejectUnknownMembers(true), jsontext.AllowInvalidUTF8(true))
+	}
 	if err == nil {
 		return nil
 	}

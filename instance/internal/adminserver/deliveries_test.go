@@ -23,6 +23,9 @@ var deliveryOperations = []operation{
 			{admin.DeliveriesBegin, `{"attempt":"a","workflow":"orders","id":"o-17"}`, 200},
 			{admin.DeliveriesBegin, `{"attempt":"a","workflow":"orders","id":17}`, 400},
 			{admin.DeliveriesBegin, `{"attempt":"a","workflow":"orders","id":"\ud800"}`, 400},
+			{admin.DeliveriesBegin, `{"attempt":"a","workflow":"orders","id":"o-17","content":"\ud800"}`, 200},
+			{admin.DeliveriesBegin, `{"attempt":"a","workflow":"orders","content":"\ud800","id":"\ud800"}`, 400},
+			{admin.DeliveriesBegin, `{"attempt":"a","workflow":"orders","id":"o-17","content":"` + "\xff" + `"}`, 400},
 		},
 	},
 	{
