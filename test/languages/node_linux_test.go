@@ -80,6 +80,7 @@ func TestNode(t *testing.T) {
 	t.Run("unit test", func(t *testing.T) { runUnitTest(t, project) })
 	t.Run("queue", func(t *testing.T) { switchAndKillAWorker(t, variant(t, project)) })
 	t.Run("beside Go", func(t *testing.T) { shareOrdersWithGo(t, variant(t, project)) })
+	t.Run("beside the release", func(t *testing.T) { shareOrdersWithRelease(t, variant(t, project)) })
 }
 
 func TestNodePackage(t *testing.T) {
@@ -269,23 +270,43 @@ func deliverInGo(id, shipment string) error {
 	})
 }
 
-// shareOrdersWithGo lets each language finish an order that the other has begun.
 func shareOrdersWithGo(t *testing.T, dir string) {
 	t.Parallel()
-	_, socket := startAlone(t)
 	self, err := os.Executable()
 	must(t, err)
+	shareOrders(t, dir, "go", self, orderCommand)
+}
+
+// shareOrdersWithRelease takes order.js and the source of the package from the latest release.
+func shareOrdersWithRelease(t *testing.T, dir string) {
+	t.Parallel()
+	latest := strings.TrimSpace(read(t, "../compat/testdata/latest"))
+	old := t.TempDir()
+	lab.Do(t, "../..", "git", "archive", "-o", old+"/old.tar", latest, "clients/node/src", "test/languages/testdata")
+	lab.Do(t, old, "tar", "-xf", "old.tar")
+
+	// A program inside a package can import that package by its name.
+	const manifest = `{"name": "interlok-ha", "type": "module", "exports": "./clients/node/src/index.ts"}`
+	must(t, os.WriteFile(old+"/package.json", []byte(manifest), 0o600))
+	shareOrders(t, dir, "node", "node", old+"/test/languages/testdata/order.js")
+}
+
+// shareOrders lets today's order.js finish an order that another program has begun, and the reverse. other is the name
+// in that program's receipts.
+func shareOrders(t *testing.T, dir, other string, command ...string) {
+	_, socket := startAlone(t)
 
 	// The programs find their instance as units of systemd do.
 	must(t, os.WriteFile(dir+"/interlok-ha", []byte("INTERLOK_HA_CLUSTER=x\nINTERLOK_HA_SOCKET="+socket+"\n"), 0o600))
 
-	programs := map[string][]string{"go": {self, orderCommand}, "node": {"node", "order.js"}}
-	run := func(language, id, shipment string) string {
-		words := slices.Concat([]string{"CREDENTIALS_DIRECTORY=" + dir}, programs[language], []string{id, shipment})
+	programs := map[string][]string{other: command, "today": {"node", "order.js"}}
+	run := func(author, id, shipment string) string {
+		env := []string{"CREDENTIALS_DIRECTORY=" + dir, "AUTHOR=" + author}
+		words := slices.Concat(env, programs[author], []string{id, shipment})
 		return strings.TrimSpace(lab.Do(t, dir, "env", words...))
 	}
 
-	for first, second := range map[string]string{"go": "node", "node": "go"} {
+	for first, second := range map[string]string{other: "today", "today": other} {
 		id := "begun-by-" + first
 		shipment, failure, _ := strings.Cut(run(first, id, "fails"), "\n")
 		if !strings.HasPrefix(shipment, "ship "+first+" 1250 ") || failure != "the carrier is down" {
