@@ -4,6 +4,9 @@ import { post } from "./instance.ts";
 // The older a permission is, the shorter is the pause of the machine that an effect outlasts.
 const renewalMs = 50;
 
+// A request may have 1 MiB, and each attempt takes 39 bytes of it.
+const attemptsPerRenewal = 5000;
+
 /** The permissions of the attempts in progress, which share one renewal. */
 const active = new Set<Permission>();
 let isRenewing = false;
@@ -54,7 +57,7 @@ export class Permission {
     if (this.isValid) {
       this.#timer = setTimeout(() => this.#checkExpiry(), this.#until - performance.now());
     } else {
-      this.revoke("the permission to work has expired, so mastership may have ended");
+      this.revoke("the permission to work has expired, because the program was blocked or the instance was silent");
     }
   }
 
@@ -68,7 +71,13 @@ async function keepRenewing(): Promise<void> {
   isRenewing = true;
   await sleep(renewalMs);
   while (active.size > 0) {
-    await renew([...active]).catch(() => {}); // Without an answer, the permissions expire.
+    const all = [...active];
+    const requests: Promise<void>[] = [];
+    for (let first = 0; first < all.length; first += attemptsPerRenewal) {
+      requests.push(renew(all.slice(first, first + attemptsPerRenewal)));
+    }
+
+    await Promise.allSettled(requests); // Without an answer, the permissions expire.
     await sleep(renewalMs);
   }
   isRenewing = false;
