@@ -5,10 +5,8 @@ import (
 	"errors"
 	"runtime"
 	"strings"
-	"sync"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 )
@@ -22,40 +20,9 @@ func Graceful() StepOption { return func(s *Step) { s.grace = wholeStop } }
 // any such stop, and the instance shortens it to half of the stop timeout.
 const wholeStop = 24 * time.Hour
 
-// stopSignal lets any number of refused deliveries share one wait for the program's signal to stop.
-type stopSignal struct {
-	// mu guards received, which is nil unless the signal is awaited.
-	mu       sync.Mutex
-	received chan struct{}
-}
-
-// watch returns a channel that is closed once the program has received the signal to stop, or has lost its instance.
-func (s *stopSignal) watch(instance ledger.Caller) <-chan struct{} {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	if s.received == nil {
-		s.received = make(chan struct{})
-		go s.await(instance)
-	}
-	return s.received
-}
-
-// await polls the instance, and then closes the channel that watch has returned.
-func (s *stopSignal) await(instance ledger.Caller) {
-	for err := ledger.ErrBeforeSignal; ledger.IsBeforeSignal(err); {
-		_, err = instance.Call(&call.Signal{})
-	}
-
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	close(s.received)
-	s.received = nil
-}
-
 // delayRefusal waits for the signal to stop, before Deliver returns the error for a message that a planned stop has
-// refused. The program keeps receiving the message until that signal. Without the wait, the source would use up its
-// limit of deliveries for that message.
+// refused or interrupted. The program keeps receiving messages until that signal. Without the wait, the source would
+// use up its limit of deliveries for them.
 func (a *attempt) delayRefusal(ctx context.Context) {
 	// The stop waits for a surrounding delivery, request or durable step, so a pause inside one would only delay it.
 	if isInsideAwaitedWork(ctx) || isCalledByAwaitedWork() {
@@ -63,7 +30,7 @@ func (a *attempt) delayRefusal(ctx context.Context) {
 	}
 
 	select {
-	case <-a.workflow.profiler.deliveries.stopSignal.watch(a.caller):
+	case <-a.workflow.profiler.deliveries.stopSignal.Watch(a.caller):
 	case <-ctx.Done():
 	}
 }

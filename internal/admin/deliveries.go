@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"encoding/json"
 	"time"
 )
@@ -43,18 +44,36 @@ type Deliveries interface {
 	Renew(DeliveryRenewal) (RenewalAnswer, error)
 }
 
+// DelayedError is the error for a request of an attempt that a planned stop has refused or interrupted. The attempt has
+// ended. The server calls Wait before it sends the error, and lets that hold up no other request.
+type DelayedError struct {
+	Err error
+	// Signal is closed when the program has got its stop signal.
+	Signal <-chan struct{}
+}
+
+func (e *DelayedError) Error() string { return e.Err.Error() }
+
+func (e *DelayedError) Unwrap() error { return e.Err }
+
+// Wait returns when the program has got its stop signal, or ctx has ended.
+func (e *DelayedError) Wait(ctx context.Context) {
+	select {
+	case <-e.Signal:
+	case <-ctx.Done():
+	}
+}
+
 // Outcome says how a handler or an effect has ended.
 type Outcome string
 
 // These are the outcomes.
 const (
-	OutcomeCompleted Outcome = "completed"
-	OutcomeFailed    Outcome = "failed"
-	OutcomePermanent Outcome = "permanent"
-
-	// Only an effect can have these.
+	OutcomeCompleted   Outcome = "completed"
+	OutcomeFailed      Outcome = "failed"
+	OutcomePermanent   Outcome = "permanent"
 	OutcomeInterrupted Outcome = "interrupted"
-	OutcomeUnstored    Outcome = "unstored"
+	OutcomeUnstored    Outcome = "unstored" // Only an effect can have this outcome.
 )
 
 // DeliveryState is the verdict in a [DeliveryAnswer].
@@ -83,6 +102,11 @@ type DeliveryBegin struct {
 	// the message has begun an effect or has ended, other content gets the state "permanent", and changes nothing. An
 	// attempt without this field is not compared.
 	Content json.RawMessage `json:"content,omitempty"`
+	// AwaitSignal delays the error of this request, or of the attempt's end, if a planned stop has refused the message
+	// or one of its effects. The error then comes after the program's stop signal, so that a queue's worker does not
+	// fail one job after the other. Leave it out inside another handler, or if the waiting request could use up the
+	// connections that the program's running effects need.
+	AwaitSignal bool `json:"awaitSignal,omitempty"`
 }
 
 // EffectBegin requests the permission to run an effect.
@@ -126,6 +150,7 @@ type DeliveryEnd struct {
 	// Attempt is the name of the attempt.
 	Attempt string `json:"attempt"`
 	// Outcome is "failed" for an error after which the message may begin again, and "permanent" for one that ends it.
+	// It is "interrupted" if the handler has failed because a planned stop has refused another message that it delivers.
 	Outcome Outcome `json:"outcome"`
 	// Value is what a repetition of a completed message gets, and has up to 64 KiB.
 	Value json.RawMessage `json:"value,omitempty"`

@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
-import { describe, isPermanent, permanent, textOf } from "./errors.ts";
+import { causesOf, describe, isPermanent, permanent, textOf } from "./errors.ts";
 import { type Answer, post, Refusal } from "./instance.ts";
 import { Permission } from "./permission.ts";
 import { contentOf, throughJSON } from "./values.ts";
@@ -80,7 +80,10 @@ const scopes = new AsyncLocalStorage<{ attempt: Attempt; inside?: number }>();
  * If the error is permanent ({@link isPermanent}), stop delivering the message. After any other error, deliver it
  * again. The handler then runs from its beginning, and each effect that has completed is skipped.
  *
- * A call inside another handler delivers a message of its own, whose outcome does not change the other message.
+ * If a planned stop refuses the message or one of its effects, the error comes only after the program's stop signal.
+ *
+ * A call inside another handler delivers a message of its own, whose outcome does not change the other message. Such a
+ * call does not wait for the stop signal.
  *
  * The content is plain data or bytes, such as the body of a request, and has to be equal in each delivery. If the id
  * was used with other content, the error is permanent, and the first message stays as it is.
@@ -95,7 +98,8 @@ export async function deliver<T>(
   const content = given.length > 0 ? contentOf(given[0] ?? null) : undefined;
 
   const name = randomUUID();
-  const begun = await post("begin", { attempt: name, workflow, id: idText(id), content });
+  const awaitSignal = !isInsideHandler(); // A planned stop waits for that handler, and sends its signal afterwards.
+  const begun = await post("begin", { attempt: name, workflow, id: idText(id), content, awaitSignal });
   if (begun.state === "busy") {
     throw new Error(`the message ${JSON.stringify(id)} is in progress; deliver it again later`);
   }
@@ -110,11 +114,23 @@ export async function deliver<T>(
   const closed = Promise.withResolvers<void>();
   attempt.closed = closed.promise;
   try {
-    const ending = await awaitEffects(attempt, returned);
+    const ending = markInterruption(await awaitEffects(attempt, returned));
     return (await report(attempt, "end", { labels: takeLabels(attempt) }, ending, "failed")) as T;
   } finally {
     closed.resolve();
   }
+}
+
+/** Reports whether the running code was started by a handler whose attempt is in progress. */
+function isInsideHandler(): boolean {
+  const attempt = scopes.getStore()?.attempt;
+  return attempt !== undefined && (!attempt.closed || attempt.running.size > 0);
+}
+
+/** Marks the failure of a handler that a planned stop has caused, for example by refusing a message inside it. */
+function markInterruption(ending: Ending): Ending {
+  const isStopped = causesOf(ending.thrown).some((cause) => cause instanceof Refusal && cause.isBeforeSignal);
+  return ending.outcome === "failed" && isStopped ? { ...ending, outcome: "interrupted" } : ending;
 }
 
 /** Waits for the effects that the handler has left running, as Promise.all does after an error. */

@@ -76,7 +76,7 @@ function isError(value: unknown): value is Error {
 }
 
 /** Returns the error and its chain of causes. */
-function causesOf(error: unknown): Error[] {
+export function causesOf(error: unknown): Error[] {
   const chain: Error[] = [];
   for (let next = error; isError(next) && !chain.includes(next); next = next.cause) {
     chain.push(next);

@@ -16,11 +16,14 @@ export interface Answer {
 export class Refusal extends Error {
   /** True if the instance could not accept the request's body. It has then recorded nothing. */
   readonly isForBody: boolean;
+  /** True if a planned stop has refused the request, and the program has not got its stop signal yet. */
+  readonly isBeforeSignal: boolean;
 
-  constructor(status: number, problem: { detail: string; mend?: string }) {
+  constructor(status: number, problem: { detail: string; mend?: string; state?: string }) {
     const remedy = status === 404 ? "upgrade the instance before this program" : problem.mend;
     super(remedy ? `${problem.detail}; ${remedy}` : problem.detail);
     this.isForBody = status === 400 || status === 413;
+    this.isBeforeSignal = problem.state === "before-signal";
   }
 }
 

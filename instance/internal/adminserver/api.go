@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
@@ -27,6 +28,8 @@ type api struct {
 	own func(*promtext.Metrics) // adds the metrics of the server itself; may be nil
 
 	streams, workers, waits, lists, slow *apihttp.Semaphore
+	// delayed counts the requests of deliveries that wait for the stop signal.
+	delayed atomic.Int32
 }
 
 // route is a pattern of http.ServeMux with its handler. A GET route also answers HEAD requests.

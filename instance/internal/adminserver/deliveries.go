@@ -15,6 +15,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 )
 
+// maxDelayed limits the connections on which an error waits for the stop signal. Further errors are sent at once,
+// because the effects for which the planned stop waits need connections too.
+const maxDelayed = maxConns / 2
+
 // deliveriesOwner is a [Steps] that also accepts deliveries over HTTP.
 type deliveriesOwner interface{ Deliveries() admin.Deliveries }
 
@@ -93,7 +97,15 @@ func (a *api) deliver(w http.ResponseWriter, r *http.Request) (any, error) {
 		}
 		return nil, err
 	}
-	return deliveryMethods[r.URL.Path](deliveries, pid, body)
+
+	answer, err := deliveryMethods[r.URL.Path](deliveries, pid, body)
+	if delay, isDelayed := errors.AsType[*admin.DelayedError](err); isDelayed {
+		defer a.delayed.Add(-1)
+		if a.delayed.Add(1) <= maxDelayed {
+			delay.Wait(r.Context())
+		}
+	}
+	return answer, err
 }
 
 // decodeDelivery decodes the body of a request. It rejects invalid Unicode in a text, because replacing that would give

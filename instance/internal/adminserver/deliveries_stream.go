@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -52,16 +54,20 @@ func (s *deliveryStream) serve(ctx context.Context, w http.ResponseWriter) error
 
 	// A write fails only if the program has hung up or the instance stops, and both end the reader too.
 	out := lineio.NewWriter(lineio.WriterConfig{Conn: conn, MaxQueued: maxQueuedAnswers})
-	s.serveRequests(lineio.NewReader(in, maxDeliveryLine), out)
+	s.serveRequests(ctx, lineio.NewReader(in, maxDeliveryLine), out)
 	out.Flush()
 	return nil
 }
 
 // serveRequests carries out each line in a goroutine of its own, so that a commit delays no other request. It returns
 // when the input has ended or has a line that is too long, and all answers are queued.
-func (s *deliveryStream) serveRequests(lines *lineio.Reader, out *lineio.Writer) {
+func (s *deliveryStream) serveRequests(ctx context.Context, lines *lineio.Reader, out *lineio.Writer) {
 	var requests errgroup.Group
 	requests.SetLimit(maxDeliveryRequests)
+
+	// A delayed error counts towards no limit, because the planned stop waits for the lines behind it.
+	var delayed sync.WaitGroup
+	defer delayed.Wait()
 
 	for {
 		line, err := lines.Next()
@@ -71,26 +77,37 @@ func (s *deliveryStream) serveRequests(lines *lineio.Reader, out *lineio.Writer)
 
 		request := bytes.Clone(line)
 		requests.Go(func() error {
-			head, body := s.answer(request)
-			return out.Write(context.Background(), head, body, false)
+			head, body, err := s.answer(request)
+			write := func() { _ = out.Write(context.Background(), head, body, false) } // Only a context causes an error.
+
+			if delay, isDelayed := errors.AsType[*admin.DelayedError](err); isDelayed {
+				delayed.Go(func() {
+					delay.Wait(ctx)
+					write()
+				})
+			} else {
+				write()
+			}
+			return nil
 		})
 	}
-	_ = requests.Wait() // A write fails only if its context ends.
+	_ = requests.Wait() // No request returns an error.
 }
 
-// answer returns the line that answers a request, as its beginning and its JSON.
-func (s *deliveryStream) answer(line []byte) (head, encoded []byte) {
+// answer returns the line that answers a request, as its beginning and its JSON. err is the error that the line
+// reports, if any.
+func (s *deliveryStream) answer(line []byte) (head, encoded []byte, err error) {
 	tag, request, _ := bytes.Cut(line, []byte("\t"))
 	route, body, _ := bytes.Cut(request, []byte("\t"))
 
-	encoded, err := s.carryOut(admin.DeliveriesPrefix+string(route), body)
+	encoded, err = s.carryOut(admin.DeliveriesPrefix+string(route), body)
 	status := http.StatusOK
 	if err != nil {
 		problem := apihttp.ProblemOf(err)
 		status = problem.Status
 		encoded, _ = json.Marshal(problem) // A Problem contains only text and numbers.
 	}
-	return fmt.Appendf(nil, "%s\t%d\t", tag, status), encoded
+	return fmt.Appendf(nil, "%s\t%d\t", tag, status), encoded, err
 }
 
 // carryOut returns the JSON of the answer to a request. As over HTTP, a panic fails only its request.

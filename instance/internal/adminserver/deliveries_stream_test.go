@@ -8,12 +8,14 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
+	"github.com/interlok-ha/interlok-ha/internal/network/lineio"
 )
 
 // slowEnds is a [Steps] whose ends of messages wait for a commit, and whose ends of effects panic.
@@ -168,6 +170,74 @@ func TestStreamOfDeliveriesQueuesFewAnswersForAFrozenProgram(t *testing.T) {
 			if got, err := answers.ReadString('\n'); !strings.HasPrefix(got, tag+"\t404\t") {
 				t.Fatalf("answer %d after the pause is %q, %v, want the status 404", i, got, err)
 			}
+		}
+	})
+}
+
+// stopping is a [Steps] that delays the refusal of each begin until signal is closed.
+type stopping struct {
+	fakeSteps
+	fakeDeliveries
+	signal chan struct{}
+}
+
+func (s *stopping) Deliveries() admin.Deliveries { return s }
+
+func (s *stopping) Begin(int, admin.DeliveryBegin) (admin.DeliveryAnswer, error) {
+	refusal := &admin.Error{Kind: admin.KindUnavailable, Detail: "handed over"}
+	return admin.DeliveryAnswer{}, &admin.DelayedError{Err: refusal, Signal: s.signal}
+}
+
+func TestDelayedRefusalsHoldUpNoLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const refused = 2 * maxDeliveryRequests
+		steps := &stopping{signal: make(chan struct{})}
+		requests := strings.Repeat("1\tbegin\t{}\n", refused) + "2\teffect-end\t{}\n"
+
+		program, instance := net.Pipe()
+		go func() {
+			defer instance.Close()
+			out := lineio.NewWriter(lineio.WriterConfig{Conn: instance, MaxQueued: maxQueuedAnswers})
+			stream := deliveryStream{deliveries: steps}
+			stream.serveRequests(t.Context(), lineio.NewReader(strings.NewReader(requests), maxDeliveryLine), out)
+			out.Flush()
+		}()
+
+		answers := bufio.NewReader(program)
+		if got, _ := answers.ReadString('\n'); !strings.HasPrefix(got, "2\t200\t") {
+			t.Errorf("the first answer is %q, want that for the end of the effect", got)
+		}
+
+		close(steps.signal)
+		rest, _ := io.ReadAll(answers)
+		if got := strings.Count(string(rest), "1\t503\t"); got != refused {
+			t.Errorf("%d refusals follow the signal, want %d", got, refused)
+		}
+	})
+}
+
+func TestDelayedRefusalsLeaveConnectionsFree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		steps := &stopping{signal: make(chan struct{})}
+		handler := newAPI(Config{Node: newFakeNode(), Steps: steps}, nil)
+
+		var refused atomic.Int32
+		for range maxConns {
+			go func() {
+				w := httptest.NewRecorder()
+				handler.ServeHTTP(w, httptest.NewRequest(http.MethodPost, admin.DeliveriesBegin, strings.NewReader("{}")))
+				if w.Code == http.StatusServiceUnavailable {
+					refused.Add(1)
+				}
+			}()
+		}
+
+		synctest.Wait()
+		before := refused.Load()
+		close(steps.signal)
+		synctest.Wait()
+		if after := refused.Load(); before != maxConns/2 || after != maxConns {
+			t.Errorf("%d refusals come before the signal, and %d in all, want half of %d", before, after, maxConns)
 		}
 	})
 }

@@ -18,7 +18,8 @@ import (
 // A request does not say whether its process still lives. So each attempt has a session of its own, and expires after a
 // silence; see deliveries_expiry.go.
 type Deliveries struct {
-	tracker *Tracker
+	tracker    *Tracker
+	stopSignal ledger.StopSignal
 
 	mu sync.Mutex // mu guards the maps.
 	// attempts has the attempts by their names. One that has ended stays until it expires, so that its end can be sent
@@ -57,7 +58,7 @@ func (d *Deliveries) Begin(pid int, request admin.DeliveryBegin) (admin.Delivery
 	answer, err := a.begin()
 	if answer.State != admin.DeliveryRun {
 		d.remove(a)
-		return answer, err
+		return answer, d.delayIfStopped(a, err)
 	}
 
 	// The request may be a late repetition, whose attempt is over.
@@ -161,7 +162,20 @@ func (d *Deliveries) End(request admin.DeliveryEnd) (admin.DeliveryAnswer, error
 	if a == nil {
 		return admin.DeliveryAnswer{}, errNoAttempt
 	}
-	return a.end(request)
+
+	answer, err := a.end(request)
+	return answer, d.delayIfStopped(a, err)
+}
+
+// delayIfStopped delays the error with which a planned stop has ended an attempt until the program has got its stop
+// signal, if the program has requested that. It returns any other error unchanged.
+func (d *Deliveries) delayIfStopped(a *attempt, err error) error {
+	if !a.awaitsSignal || !ledger.IsBeforeSignal(err) {
+		return err
+	}
+
+	instance := ledger.Caller{Session: d.tracker.cfg.Ledger.NewSession()}
+	return &admin.DelayedError{Err: err, Signal: d.stopSignal.Watch(instance)}
 }
 
 // Renew returns for how long the effects of the attempts may go on.

@@ -28,6 +28,8 @@ type attempt struct {
 	messageName
 	// fingerprint identifies the content of the message. It is empty if the program has sent none.
 	fingerprint string
+	// awaitsSignal is admin.DeliveryBegin.AwaitSignal.
+	awaitsSignal bool
 
 	// mu guards the fields below. It is not held during the wait for a commit.
 	mu sync.Mutex
@@ -60,10 +62,11 @@ type reply struct {
 func newAttempt(request admin.DeliveryBegin, fingerprint string, s *session) *attempt {
 	s.isOverHTTP = true
 	return &attempt{
-		name:        request.Attempt,
-		messageName: messageName{request.Workflow, request.ID},
-		fingerprint: fingerprint,
-		session:     s,
+		name:         request.Attempt,
+		messageName:  messageName{request.Workflow, request.ID},
+		fingerprint:  fingerprint,
+		awaitsSignal: request.AwaitSignal,
+		session:      s,
 	}
 }
 
@@ -243,8 +246,9 @@ func (a *attempt) attachLabels(labels map[string]string) {
 // request says otherwise.
 func (a *attempt) end(request admin.DeliveryEnd) (admin.DeliveryAnswer, error) {
 	outcome, isKnown := outcomes[request.Outcome]
-	if !isKnown || outcome == call.Unstored || outcome == call.Interrupted {
-		return admin.DeliveryAnswer{}, admin.Usage(`the outcome must be "completed", "failed" or "permanent"`, "")
+	if !isKnown || outcome == call.Unstored {
+		const detail = `the outcome must be "completed", "failed", "permanent" or "interrupted"`
+		return admin.DeliveryAnswer{}, admin.Usage(detail, "")
 	}
 
 	a.mu.Lock()
@@ -258,6 +262,10 @@ func (a *attempt) end(request admin.DeliveryEnd) (admin.DeliveryAnswer, error) {
 	}
 
 	return a.once(&a.ending, func() (admin.DeliveryAnswer, error) {
+		if outcome == call.Interrupted {
+			a.noteRefusal(nil, ledger.ErrBeforeSignal)
+		}
+
 		a.attachLabels(request.Labels)
 		end, overruled := a.endOf(outcome, request)
 		answer, err := a.call(end)
@@ -302,10 +310,15 @@ func (a *attempt) endOf(outcome call.Outcome, request admin.DeliveryEnd) (_ *cal
 		end.Reply.Body = request.Value
 	}
 
-	if end.Outcome != outcome {
-		overruled = refused(end.Error)
+	// Only an error can be delayed, so a program that waits for the signal gets one even if it has reported a failure.
+	isOverruled := end.Outcome != outcome
+	switch {
+	case ledger.IsBeforeSignal(a.refusal) && (isOverruled || a.awaitsSignal):
+		return end, &admin.Error{Kind: admin.KindRefused, State: ledger.BeforeSignal, Detail: end.Error, Err: a.refusal}
+	case isOverruled:
+		return end, refused(end.Error)
 	}
-	return end, overruled
+	return end, nil
 }
 
 // errorText returns the text of a reported error as the ledger stores it.

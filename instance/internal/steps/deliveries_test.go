@@ -3,6 +3,7 @@ package steps
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -319,6 +320,56 @@ func TestDoneMessageKeepsTheErrorThatItsHandlerHasIgnored(t *testing.T) {
 				{Name: "mail", Outcome: record.Completed},
 			}
 			first.wants(fmt.Sprint(first.lastAttempt().Acts), fmt.Sprint(want))
+		})
+	}
+}
+
+func TestRefusalOfAPlannedStopIsDelayedUntilTheSignal(t *testing.T) {
+	const signalIn = 5 * time.Second
+	end := func(w worker, outcome admin.Outcome) error {
+		_, err := w.deliveries.End(admin.DeliveryEnd{Attempt: w.name, Outcome: outcome, Error: "down"})
+		return err
+	}
+	afterRefusal := func(outcome admin.Outcome) func(worker) error {
+		return func(w worker) error {
+			w.wants(w.effect(1, "ship"), "unavailable…")
+			return end(w, outcome)
+		}
+	}
+	begin := func(id string, awaitsSignal bool) func(worker) error {
+		return func(w worker) error {
+			request := admin.DeliveryBegin{Attempt: id, Workflow: "orders", ID: id, AwaitSignal: awaitsSignal}
+			_, err := w.deliveries.Begin(0, request)
+			return err
+		}
+	}
+
+	for name, tt := range map[string]struct {
+		request func(worker) error
+		want    time.Duration
+	}{
+		"a begin":                        {begin("o-18", true), signalIn},
+		"a begin that does not ask":      {begin("o-18", false), 0},
+		"a failure after a refusal":      {afterRefusal("failed"), signalIn},
+		"a success after a refusal":      {afterRefusal("completed"), signalIn},
+		"the refusal of another message": {func(w worker) error { return end(w, "interrupted") }, signalIn},
+		"an error of the handler":        {func(w worker) error { return end(w, "failed") }, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := worker{newRig(t), "o-17"}
+			if err := begin("o-17", true)(w); err != nil {
+				t.Fatal(err)
+			}
+			w.cfg.Ledger.SignalIn(signalIn)
+			w.cfg.Ledger.Drain(time.Minute)
+
+			began := time.Now()
+			if delayed, ok := errors.AsType[*admin.DelayedError](tt.request(w)); ok {
+				delayed.Wait(t.Context())
+			}
+			if got := time.Since(began); got != tt.want {
+				t.Errorf("%s is delayed by %v, want %v", name, got, tt.want)
+			}
 		})
 	}
 }

@@ -316,7 +316,7 @@ func (s *Session) permitEffect(r *reservation, c *call.Effect) (Answer, error) {
 		checkpoint, _ := r.asPart(c.Name, c.ID)
 		mayFinish := s.isInGrace(r.grace) && checkpoint == nil
 		if !mayFinish && !c.Nested {
-			return Answer{}, ErrStopping
+			return Answer{}, l.stopRefusal()
 		}
 	}
 

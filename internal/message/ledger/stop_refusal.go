@@ -17,8 +17,8 @@ import (
 // BeforeSignal represents ErrBeforeSignal in the stream of steps, as the field State of a stream.Error.
 const BeforeSignal = "before-signal"
 
-// ErrBeforeSignal refuses a delivery during a planned stop, while the supervised command has not yet received the
-// signal to stop. It wraps ErrStopping, and has the same text.
+// ErrBeforeSignal refuses a delivery or an effect during a planned stop, while the supervised command has not yet
+// received the signal to stop. It wraps ErrStopping, and has the same text.
 var ErrBeforeSignal = fmt.Errorf("%w", ErrStopping)
 
 // IsBeforeSignal reports whether the error of a call is ErrBeforeSignal, also if it has come through the stream.
@@ -52,6 +52,15 @@ func (l *Ledger) awaitSignal() error {
 	return ErrBeforeSignal
 }
 
+// stopRefusal returns the error with which a planned stop refuses a delivery or an effect now. The caller holds the
+// store's lock.
+func (l *Ledger) stopRefusal() error {
+	if time.Now().Before(l.commandSignalledBy) {
+		return ErrBeforeSignal
+	}
+	return ErrStopping
+}
+
 // refuseForStop refuses a call.Begin during a planned stop, and if necessary stores the message so that Resume can run
 // it later. The refusal waits for the commit of that record if the program has not yet received the signal to stop, or
 // if the grace period that the call has requested lasts. Otherwise a command has to exit within its timeout, so the
@@ -59,12 +68,8 @@ func (l *Ledger) awaitSignal() error {
 // program, see commitRefusal.
 func (s *Session) refuseForStop(rec record.Record, c *call.Begin, term uint64) (Answer, error) {
 	l := s.ledger
-	why := ErrStopping
-	waits := s.isInGrace(c.Grace)
-	if time.Now().Before(l.commandSignalledBy) {
-		why = ErrBeforeSignal
-		waits = true
-	}
+	why := l.stopRefusal()
+	waits := s.isInGrace(c.Grace) || IsBeforeSignal(why)
 
 	if l.keepForResume(rec, c) && waits {
 		return Answer{State: AnswerFailed, term: term, refusal: why}, nil
