@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/test/witnesstest"
 	"github.com/interlok-ha/interlok-ha/witness"
-	"github.com/interlok-ha/interlok-ha/witness/testdata/witnesstest"
 )
 
 // memory is a store in this process, which may hang.

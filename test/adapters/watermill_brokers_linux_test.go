@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/interlok-ha/interlok-ha/test/lab"
-	"github.com/interlok-ha/interlok-ha/witness/testdata/witnesstest"
+	"github.com/interlok-ha/interlok-ha/test/witnesstest"
 )
 
 // This file takes each row of the guide's table of Watermill's brokers through a dead machine.

@@ -15,7 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
 	"github.com/interlok-ha/interlok-ha/profiler/watermill"
-	"github.com/interlok-ha/interlok-ha/witness/testdata/witnesstest"
+	"github.com/interlok-ha/interlok-ha/test/witnesstest"
 )
 
 // Each case books an order. Its master ends between the end of the handler and the ack, and the next master receives

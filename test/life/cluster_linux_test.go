@@ -19,7 +19,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/host/boottime"
 	"github.com/interlok-ha/interlok-ha/test/machine"
-	"github.com/interlok-ha/interlok-ha/witness/testdata/witnesstest"
+	"github.com/interlok-ha/interlok-ha/test/witnesstest"
 )
 
 // life is a cluster that plays a plan. One goroutine is its operator, its init systems, its faults and its judge:

@@ -14,7 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/test/lab"
-	"github.com/interlok-ha/interlok-ha/witness/testdata/witnesstest"
+	"github.com/interlok-ha/interlok-ha/test/witnesstest"
 )
 
 // pair is two machines and a store that has the third vote.

@@ -18,7 +18,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 	"github.com/interlok-ha/interlok-ha/test/lab"
-	"github.com/interlok-ha/interlok-ha/witness/testdata/witnesstest"
+	"github.com/interlok-ha/interlok-ha/test/witnesstest"
 )
 
 // These numbers are those of examples/django.

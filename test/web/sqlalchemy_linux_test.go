@@ -15,7 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 	"github.com/interlok-ha/interlok-ha/test/lab"
-	"github.com/interlok-ha/interlok-ha/witness/testdata/witnesstest"
+	"github.com/interlok-ha/interlok-ha/test/witnesstest"
 )
 
 // sqlalchemyPool is how many idle connections SQLAlchemy keeps by default.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/witness/register"
 	"github.com/interlok-ha/interlok-ha/test/system"
+	"github.com/interlok-ha/interlok-ha/test/witnesstest"
 	"github.com/interlok-ha/interlok-ha/witness"
-	"github.com/interlok-ha/interlok-ha/witness/internal/witnesstest"
 )
 
 func mustRead(t *testing.T, s *Store) witness.State {

@@ -20,7 +20,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/host/clone"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/machine"
-	"github.com/interlok-ha/interlok-ha/witness/testdata/witnesstest"
+	"github.com/interlok-ha/interlok-ha/test/witnesstest"
 )
 
 var recordInto = flag.String("record", "", "the folder for a new recording; record.sh sets this")
