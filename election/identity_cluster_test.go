@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/rule"
 )
 
 // This instance may join a cluster, but not found one. Its view says that it waits, until it has a sign of a cluster.

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/rule"
 )
 
 // A state directory that was restored from a snapshot lacks records that it had acknowledged, and cannot detect that by

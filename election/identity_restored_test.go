@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/rule"
 )
 
 // progressAtRecord returns the position of a record in the rig's epoch.

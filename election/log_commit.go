@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/rule"
 )
 
 // With a quorum, a record of the cache is committed once a majority of the voters has it, see PROTOCOL.md §6.9. The

@@ -3,8 +3,8 @@ package election
 import (
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/election/rule"
 )
 
 func (r *rig) publishesHolders() bool {

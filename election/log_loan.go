@@ -3,9 +3,9 @@ package election
 import (
 	"slices"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/rule"
 )
 
 // A voter without a copy of the cache, such as a witness, cannot acknowledge records. It can lend its votes to the

@@ -3,8 +3,8 @@ package election
 import (
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/election/rule"
 )
 
 // lagWithLender makes this instance a master whose slave b lags while a write waits. The voter c keeps no copy.

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/rule"
 )
 
 // Every committed record is on a majority of the voters, and any two majorities overlap. So a new master has all

@@ -3,8 +3,8 @@ package election
 import (
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/election/rule"
 )
 
 // detectStall detects that this process was frozen or starved of CPU. It has not yet read the packets that arrived in

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/election/rule"
 )
 
 // The step comes 2 s late, as after a freeze of the process. An opening master has won, but has not started its work.

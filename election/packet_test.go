@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/rule"
 )
 
 func withFormerName(r *rig) { r.formerNodeID = [4]byte{1} }

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/election/rule"
 )
 
 // An acknowledgement carries only the low 32 bits of a sequence number. The machine sends five packets from the number

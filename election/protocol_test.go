@@ -43,7 +43,7 @@ func TestRowsComplete(t *testing.T) {
 // TestRulesComplete compares the names in PROTOCOL.md §8 with the rules, and
 // what package rule says of each with its scenario.
 func TestRulesComplete(t *testing.T) {
-	source, err := os.ReadFile("internal/rule/rule.go")
+	source, err := os.ReadFile("../internal/election/rule/rule.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +58,7 @@ func TestRulesComplete(t *testing.T) {
 		if m[1] != strconv.Itoa(i+1) || !strings.EqualFold(strings.ReplaceAll(name, "-", ""), rule[1]) {
 			t.Errorf("R%s is %q, but rule %d is %s", m[1], name, i+1, rule[1])
 		}
-		scenario, err := os.ReadFile("internal/electiontest/testdata/ablations/" + name + ".txt")
+		scenario, err := os.ReadFile("../instance/internal/electiontest/testdata/ablations/" + name + ".txt")
 		if err != nil {
 			t.Error(err)
 		} else if want := "# Rule \"" + name + "\": " + rule[2] + "."; !strings.HasPrefix(string(scenario), want) {

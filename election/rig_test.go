@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/rule"
 )
 
 // These are the time limits of a rig. A master's lease lasts 4 s.

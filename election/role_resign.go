@@ -3,8 +3,8 @@ package election
 import (
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/election/rule"
 )
 
 // resignation is a master's announcement that it has stepped down. The former master repeats it in its

@@ -3,8 +3,8 @@ package election
 import (
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/election/rule"
 )
 
 // A voter that shuts down waits a limited time for a spare to take its seat, which is its place among the voters. If

@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/rule"
 )
 
 // claimTurn holds the time at which this slave may try to become master. The times are staggered, so that the most

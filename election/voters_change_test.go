@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/rule"
 )
 
 // listInWords returns this instance's list of voters with its version, such as "2 of abc, 5.3".

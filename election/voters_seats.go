@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/rule"
 )
 
 // This file decides who should have a seat, that is, a place on the list of voters. See PROTOCOL.md §6.4. The seats go

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/rule"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
+	"github.com/interlok-ha/interlok-ha/internal/election/rule"
 )
 
 // promise is the vote that this instance has given to one instance, possibly itself. Until it expires, no

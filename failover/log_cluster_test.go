@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/advice/shell/shelltest"
+	"github.com/interlok-ha/interlok-ha/test/failovertest"
 )
 
 // A forced promotion without the name of the second cluster would move the service of the first.
@@ -25,16 +26,16 @@ func TestTheLogOfASecondClusterNamesItInAForcedPromotion(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var log journal
-			c := newCluster(t, 1)
-			c.edit = func(cfg *failover.Config) {
+			c := failovertest.NewCluster(t, 1)
+			c.Edit = func(cfg *failover.Config) {
 				cfg.Election.Cluster = name
 				cfg.Election.Quorum = 2
 				cfg.Log = zerolog.New(&log)
 			}
 
-			alone := c.run(0, &disk{})
+			alone := c.Run(0, &failovertest.Disk{})
 			time.Sleep(time.Minute)
-			alone.stop()
+			alone.Stop()
 
 			if got := log.lines.String(); !strings.Contains(got, want) {
 				t.Errorf("log of %s lacks %q:\n%s", name, want, got)
@@ -55,7 +56,7 @@ func TestNewDoesNotReadTheInstalledSettings(t *testing.T) {
 		}
 
 		time.Sleep(time.Minute)
-		alone.stop()
+		alone.Stop()
 
 		if got, want := log.lines.String(), "promote --cluster billing --force"; !strings.Contains(got, want) {
 			t.Errorf("log lacks %q:\n%s", want, got)
@@ -70,7 +71,7 @@ func TestAimReplacesTheInstalledSettings(t *testing.T) {
 		var log journal
 		alone := runBillingWithoutMajority(t, &log, strings.NewReplacer("promote --force", "billing takeover").Replace)
 		time.Sleep(time.Minute)
-		alone.stop()
+		alone.Stop()
 
 		if got, want := log.lines.String(), "billing takeover"; !strings.Contains(got, want) {
 			t.Errorf("log lacks %q:\n%s", want, got)
@@ -79,13 +80,13 @@ func TestAimReplacesTheInstalledSettings(t *testing.T) {
 }
 
 // runBillingWithoutMajority starts the only instance of the cluster billing, which needs two votes.
-func runBillingWithoutMajority(t *testing.T, log *journal, aim func(string) string) *instance {
-	c := newCluster(t, 1)
-	c.edit = func(cfg *failover.Config) {
+func runBillingWithoutMajority(t *testing.T, log *journal, aim func(string) string) *failovertest.Instance {
+	c := failovertest.NewCluster(t, 1)
+	c.Edit = func(cfg *failover.Config) {
 		cfg.Election.Cluster = "billing"
 		cfg.Election.Quorum = 2
 		cfg.Log = zerolog.New(log)
 		cfg.Aim = aim
 	}
-	return c.run(0, &disk{})
+	return c.Run(0, &failovertest.Disk{})
 }

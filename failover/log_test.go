@@ -12,6 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/interlok-ha/interlok-ha/failover"
+	"github.com/interlok-ha/interlok-ha/test/failovertest"
 )
 
 // journal keeps the lines of a log.
@@ -50,16 +51,16 @@ func (j *journal) said(t *testing.T, message string) (list []string) {
 // is told of no master that was there before.
 func TestLogNamesNewMaster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1)
+		c := failovertest.NewCluster(t, 1)
 		var logs [3]journal
 		i := 0
-		c.edit = func(cfg *failover.Config) { cfg.Log = zerolog.New(&logs[i]) }
-		var xs [3]*instance
+		c.Edit = func(cfg *failover.Config) { cfg.Log = zerolog.New(&logs[i]) }
+		var xs [3]*failovertest.Instance
 		for i = range xs {
-			xs[i] = c.run(i, &disk{})
+			xs[i] = c.Run(i, &failovertest.Disk{})
 		}
 		time.Sleep(30 * time.Second)
-		first := masterOf(xs[:]...)
+		first := failovertest.MasterOf(xs[:]...)
 		const message = "Following another master"
 		for j := range logs {
 			if got := logs[j].said(t, message); got != nil {
@@ -69,11 +70,11 @@ func TestLogNamesNewMaster(t *testing.T) {
 		if first == nil {
 			t.Fatal("no master")
 		}
-		if err := first.m.HandOver([16]byte{}, "test"); err != nil {
+		if err := first.Manager.HandOver([16]byte{}, "test"); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(30 * time.Second)
-		second := masterOf(xs[:]...)
+		second := failovertest.MasterOf(xs[:]...)
 		for j, x := range xs {
 			var want []string
 			if x != second {
@@ -88,7 +89,7 @@ func TestLogNamesNewMaster(t *testing.T) {
 			}
 		}
 		for _, x := range xs {
-			x.stop()
+			x.Stop()
 		}
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/test/effort"
+	"github.com/interlok-ha/interlok-ha/test/failovertest"
 )
 
 var hours = flag.Float64("hours", effort.Count(0.1, 0.5), "virtual hours of the random test of managers")
@@ -24,121 +25,122 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestCrashHandOverAndReturn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1)
-		disks := []*disk{{}, {}, {}}
-		xs := make([]*instance, 3)
+		c := failovertest.NewCluster(t, 1)
+		disks := []*failovertest.Disk{{}, {}, {}}
+		xs := make([]*failovertest.Instance, 3)
 		for i := range xs {
-			xs[i] = c.run(i, disks[i])
+			xs[i] = c.Run(i, disks[i])
 		}
 		time.Sleep(8 * time.Second)
-		m := masterOf(xs...)
-		if m == nil || c.world.now() != 1 {
-			t.Fatalf("%d at work after 8 s", c.world.now())
+		m := failovertest.MasterOf(xs...)
+		if m == nil || c.World.Now() != 1 {
+			t.Fatalf("%d at work after 8 s", c.World.Now())
 		}
 		i := 0
 		for xs[i] != m {
 			i++
 		}
-		m.crash()
+		m.Crash()
 		time.Sleep(6500 * time.Millisecond)
-		second := masterOf(xs...)
+		second := failovertest.MasterOf(xs...)
 		if second == nil || second == m {
 			t.Fatal("nobody took over within 6.5 s")
 		}
-		if second.job.epoch < 2 {
-			t.Errorf("epoch %d after the first take-over", second.job.epoch)
+		if second.Job.LastEpoch < 2 {
+			t.Errorf("epoch %d after the first take-over", second.Job.LastEpoch)
 		}
-		xs[i] = c.run(i, disks[i])
+		xs[i] = c.Run(i, disks[i])
 		time.Sleep(10 * time.Second)
-		if !second.working() || c.world.now() != 1 {
+		if !second.Working() || c.World.Now() != 1 {
 			t.Error("a return changed the master")
 		}
-		if err := second.m.HandOver(xs[i].self, "test"); err != nil {
+		if err := second.Manager.HandOver(xs[i].Self, "test"); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(100 * time.Millisecond)
-		if !xs[i].working() || second.working() {
+		if !xs[i].Working() || second.Working() {
 			t.Error("the hand-over took more than 100 ms")
 		}
 		for _, x := range xs {
-			x.stop()
+			x.Stop()
 		}
-		if c.world.most != 1 {
-			t.Errorf("%d at work at once", c.world.most)
+		if c.World.Most != 1 {
+			t.Errorf("%d at work at once", c.World.Most)
 		}
 	})
 }
 
 func TestSendsFail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1)
-		a := c.run(0, &disk{})
+		c := failovertest.NewCluster(t, 1)
+		a := c.Run(0, &failovertest.Disk{})
 		time.Sleep(8 * time.Second)
-		if !a.working() {
+		if !a.Working() {
 			t.Fatal("an instance alone does not work")
 		}
-		until := a.m.Guard().Until()
-		c.w.set(func() { a.end.broken = true })
+		until := a.Manager.Guard().Until()
+		c.Wire.Set(func() { a.End.Broken = true })
 		time.Sleep(2 * time.Second)
-		a.job.mu.Lock()
-		if a.job.until > until {
-			t.Errorf("a guard was told that rests on a packet that did not leave, %v further", a.job.until-until)
+		a.Job.Mu.Lock()
+		if a.Job.Until > until {
+			t.Errorf("a guard was told that rests on a packet that did not leave, %v further", a.Job.Until-until)
 		}
-		a.job.mu.Unlock()
+		a.Job.Mu.Unlock()
 		time.Sleep(3 * time.Second)
-		if a.m.Guard().Open() || a.working() {
+		if a.Manager.Guard().Open() || a.Working() {
 			t.Error("a master whose packets do not leave works on")
 		}
 		time.Sleep(20 * time.Second)
-		if a.working() {
+		if a.Working() {
 			t.Error("an instance that cannot send became master")
 		}
-		c.w.set(func() { a.end.broken = false })
+		c.Wire.Set(func() { a.End.Broken = false })
 		time.Sleep(20 * time.Second)
-		if !a.working() {
+		if !a.Working() {
 			t.Error("it does not come back")
 		}
-		a.stop()
+		a.Stop()
 	})
 }
 
 func TestDiskFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1)
-		a := c.run(0, &disk{err: errors.New("read-only file system")})
+		c := failovertest.NewCluster(t, 1)
+		a := c.Run(0, &failovertest.Disk{Err: errors.New("read-only file system")})
 		time.Sleep(8 * time.Second)
-		if !a.working() {
+		if !a.Working() {
 			t.Error("without a quorum a broken disk must not keep an instance from working")
 		}
-		if a.saw(election.EventSaveFailed) == 0 {
+		if a.Saw(election.EventSaveFailed) == 0 {
 			t.Error("nobody is told")
 		}
-		a.stop()
+		a.Stop()
 
-		c = newCluster(t, 2)
-		c.edit = func(cfg *failover.Config) { cfg.Election.Quorum = 2 }
-		x := c.run(0, &disk{err: errors.New("read-only file system")})
-		y := c.run(1, &disk{})
+		c = failovertest.NewCluster(t, 2)
+		c.Edit = func(cfg *failover.Config) { cfg.Election.Quorum = 2 }
+		x := c.Run(0, &failovertest.Disk{Err: errors.New("read-only file system")})
+		y := c.Run(1, &failovertest.Disk{})
 		time.Sleep(time.Minute)
-		if x.working() {
+		if x.Working() {
 			t.Error("a voter that cannot store became master")
 		}
-		x.stop()
-		y.stop()
+		x.Stop()
+		y.Stop()
 	})
 }
 
 // TestSlowDisk: a disk that takes seconds delays no heartbeat of a master.
 func TestSlowDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1)
-		a, b := c.run(0, &disk{slow: 3 * time.Second}), c.run(1, &disk{slow: 3 * time.Second})
+		c := failovertest.NewCluster(t, 1)
+		a := c.Run(0, &failovertest.Disk{Slow: 3 * time.Second})
+		b := c.Run(1, &failovertest.Disk{Slow: 3 * time.Second})
 		time.Sleep(5 * time.Minute)
-		if c.world.now() != 1 || a.job.opened+b.job.opened != 1 {
-			t.Errorf("%d at work, opened %d times", c.world.now(), a.job.opened+b.job.opened)
+		if c.World.Now() != 1 || a.Job.Opened+b.Job.Opened != 1 {
+			t.Errorf("%d at work, opened %d times", c.World.Now(), a.Job.Opened+b.Job.Opened)
 		}
-		a.stop()
-		b.stop()
+		a.Stop()
+		b.Stop()
 	})
 }
 
@@ -147,17 +149,17 @@ func TestSlowDisk(t *testing.T) {
 func TestStopStoresTheLastState(t *testing.T) {
 	for range 20 { // it was a matter of luck once
 		synctest.Test(t, func(t *testing.T) {
-			c := newCluster(t, 1)
-			d := &disk{slow: time.Second}
-			x := c.run(0, d)
+			c := failovertest.NewCluster(t, 1)
+			d := &failovertest.Disk{Slow: time.Second}
+			x := c.Run(0, d)
 			for _, in := range []election.Input{election.Resume{}, election.Drain{}} {
-				if err := x.m.Tell(in); err != nil {
+				if err := x.Manager.Tell(in); err != nil {
 					t.Fatal(err)
 				}
 				synctest.Wait()
 			}
-			x.stop()
-			if !d.load().Drained {
+			x.Stop()
+			if !d.Load().Drained {
 				t.Fatal("drained, stopped, and forgotten")
 			}
 		})
@@ -169,21 +171,21 @@ func TestStopStoresTheLastState(t *testing.T) {
 func TestHungDiskAtTheEnd(t *testing.T) {
 	for _, stopped := range []time.Duration{0, time.Second, time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
-			x := newCluster(t, 1).run(0, &disk{slow: time.Hour})
+			x := failovertest.NewCluster(t, 1).Run(0, &failovertest.Disk{Slow: time.Hour})
 			time.Sleep(time.Minute)
 			if stopped > 0 {
-				x.cancel()
+				x.Cancel()
 				time.Sleep(stopped)
 			}
 			select {
-			case <-x.m.Done():
+			case <-x.Manager.Done():
 			default:
 				if stopped == time.Minute {
 					t.Error("an orderly end still waits for the disk after a minute")
 				}
 			}
 			before := time.Now()
-			if x.crash(); time.Since(before) > 0 {
+			if x.Crash(); time.Since(before) > 0 {
 				t.Errorf("stopped for %v: it ends after %v", stopped, time.Since(before))
 			}
 			time.Sleep(3 * time.Hour) // until the disk is done
@@ -206,10 +208,10 @@ func TestFailedSaveIsRepeated(t *testing.T) {
 			}
 		}
 		synctest.Test(t, func(t *testing.T) {
-			c := newCluster(t, 1)
-			c.edit = func(cfg *failover.Config) { cfg.Saver, cfg.Election.Quorum = store, quorum }
-			x := c.run(0, &disk{})
-			if err := x.m.Tell(election.Drain{}); err != nil {
+			c := failovertest.NewCluster(t, 1)
+			c.Edit = func(cfg *failover.Config) { cfg.Saver, cfg.Election.Quorum = store, quorum }
+			x := c.Run(0, &failovertest.Disk{})
+			if err := x.Manager.Tell(election.Drain{}); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(20 * time.Second)
@@ -219,7 +221,7 @@ func TestFailedSaveIsRepeated(t *testing.T) {
 				}
 			}
 			time.Sleep(2 * time.Second)
-			x.crash() // a stop would store it anyway
+			x.Crash() // a stop would store it anyway
 		})
 		_ = store.Close()
 		store, saved, err := failover.OpenStore(dir, 0)
@@ -237,14 +239,17 @@ func TestFailedSaveIsRepeated(t *testing.T) {
 func TestStopAtEachPoint(t *testing.T) {
 	for ms := range 80 {
 		synctest.Test(t, func(t *testing.T) {
-			c := newCluster(t, uint64(ms))
-			xs := []*instance{c.run(0, &disk{}), c.run(1, &disk{}), c.run(2, &disk{})}
+			c := failovertest.NewCluster(t, uint64(ms))
+			var xs []*failovertest.Instance
+			for i := range 3 {
+				xs = append(xs, c.Run(i, &failovertest.Disk{}))
+			}
 			time.Sleep(time.Duration(ms) * 97 * time.Millisecond)
 			for _, x := range xs {
-				x.stop()
+				x.Stop()
 			}
-			if c.world.now() != 0 || c.world.most > 1 {
-				t.Errorf("stopped after %d·97 ms: %d still work, %d at most", ms, c.world.now(), c.world.most)
+			if c.World.Now() != 0 || c.World.Most > 1 {
+				t.Errorf("stopped after %d·97 ms: %d still work, %d at most", ms, c.World.Now(), c.World.Most)
 			}
 		})
 	}
@@ -257,51 +262,51 @@ func TestRandom(t *testing.T) {
 	for seed := range runs {
 		synctest.Test(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(uint64(seed), 99))
-			c := newCluster(t, uint64(seed))
-			c.edit = func(cfg *failover.Config) { cfg.Election.Quorum = 2 }
-			c.w.loss = 0.05
-			disks := []*disk{{}, {}, {}}
-			xs := make([]*instance, 3)
+			c := failovertest.NewCluster(t, uint64(seed))
+			c.Edit = func(cfg *failover.Config) { cfg.Election.Quorum = 2 }
+			c.Wire.Loss = 0.05
+			disks := []*failovertest.Disk{{}, {}, {}}
+			xs := make([]*failovertest.Instance, 3)
 			for i := range xs {
-				xs[i] = c.run(i, disks[i])
+				xs[i] = c.Run(i, disks[i])
 			}
 			for range 60 {
 				time.Sleep(time.Duration(r.Int64N(int64(15 * time.Second))))
 				i := r.IntN(3)
 				switch r.IntN(5) {
 				case 0:
-					xs[i].crash()
-					xs[i] = c.run(i, disks[i])
+					xs[i].Crash()
+					xs[i] = c.Run(i, disks[i])
 				case 1:
-					c.w.set(func() { xs[i].end.cut = !xs[i].end.cut })
+					c.Wire.Set(func() { xs[i].End.Cut = !xs[i].End.Cut })
 				case 2:
-					if m := masterOf(xs...); m != nil {
-						_ = m.m.HandOver(heartbeat.InstanceID{}, "test")
+					if m := failovertest.MasterOf(xs...); m != nil {
+						_ = m.Manager.HandOver(heartbeat.InstanceID{}, "test")
 					}
 				case 3:
-					xs[i].stop()
-					xs[i] = c.run(i, disks[i])
+					xs[i].Stop()
+					xs[i] = c.Run(i, disks[i])
 				case 4:
-					_ = xs[i].m.Tell(election.Drain{})
+					_ = xs[i].Manager.Tell(election.Drain{})
 					time.Sleep(time.Duration(r.Int64N(int64(3 * time.Second))))
-					_ = xs[i].m.Tell(election.Resume{})
+					_ = xs[i].Manager.Tell(election.Resume{})
 				}
 			}
-			c.w.set(func() {
-				c.w.loss = 0
+			c.Wire.Set(func() {
+				c.Wire.Loss = 0
 				for _, x := range xs {
-					x.end.cut = false
+					x.End.Cut = false
 				}
 			})
 			time.Sleep(12 * time.Second)
-			if c.world.now() != 1 {
-				t.Errorf("seed %d: %d at work in a calm time", seed, c.world.now())
+			if c.World.Now() != 1 {
+				t.Errorf("seed %d: %d at work in a calm time", seed, c.World.Now())
 			}
-			if c.world.most != 1 {
-				t.Errorf("seed %d: %d at work at once", seed, c.world.most)
+			if c.World.Most != 1 {
+				t.Errorf("seed %d: %d at work at once", seed, c.World.Most)
 			}
 			for _, x := range xs {
-				x.stop()
+				x.Stop()
 			}
 		})
 	}
@@ -310,14 +315,49 @@ func TestRandom(t *testing.T) {
 
 func TestCallsAfterTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1)
-		a := c.run(0, &disk{})
-		a.stop()
-		if _, err := a.m.View(); !errors.Is(err, failover.ErrStopped) {
+		c := failovertest.NewCluster(t, 1)
+		a := c.Run(0, &failovertest.Disk{})
+		a.Stop()
+		if _, err := a.Manager.View(); !errors.Is(err, failover.ErrStopped) {
 			t.Errorf("View after the end: %v", err)
 		}
-		if err := a.m.Tell(election.Resume{}); !errors.Is(err, failover.ErrStopped) {
+		if err := a.Manager.Tell(election.Resume{}); !errors.Is(err, failover.ErrStopped) {
 			t.Errorf("Tell after the end: %v", err)
 		}
 	})
+}
+
+// A claim is not won while the master's objection has arrived and waits to be read.
+func TestWaitingObjectionCounts(t *testing.T) {
+	for range 20 {
+		synctest.Test(t, func(t *testing.T) {
+			c := failovertest.NewCluster(t, 1)
+			a, log, claims := c.Run(1, &failovertest.Disk{}), election.LogAt{}, 0
+			time.Sleep(8 * time.Second)
+			c.Edit = func(cfg *failover.Config) {
+				cfg.LogAt = func() election.LogAt { log.Log.N++; return log }
+				send := func(to failover.Sender, p *heartbeat.Packet) error {
+					if p.Kind != heartbeat.KindClaim {
+						return to.Send(p)
+					}
+					claims++
+					c.Wire.Set(func() { a.End.Cut = false })
+					err := to.Send(p)
+					time.Sleep(950 * time.Millisecond) // until the claim's window is over
+					return err
+				}
+				cfg.Sender = failovertest.BusySender{Sender: cfg.Sender, OnSend: send}
+			}
+			b := c.Run(2, &failovertest.Disk{})
+			time.Sleep(8 * time.Second)
+			c.Wire.Set(func() { a.End.Cut = true })
+			time.Sleep(20 * time.Second)
+			works := a.Working()
+			b.Stop()
+			a.Stop()
+			if won := b.Saw(election.EventBarrier); claims == 0 || won > 0 || !works {
+				t.Errorf("%d claims, %d won against a master that objected in time", claims, won)
+			}
+		})
+	}
 }

@@ -3,13 +3,13 @@
 # The simulators of the election. The step simulators runs them too, with fewer seeds.
 step_sim() {
 	if night; then
-		go test -count=1 -v -timeout=10h ./election/internal/electiontest -seed="$FIRST_SEED" -hours=2000 -storehours=2000 \
+		go test -count=1 -v -timeout=10h ./instance/internal/electiontest -seed="$FIRST_SEED" -hours=2000 -storehours=2000 \
 			-losshours=48 -oddhours=50 -handovers=5000 -failovers=10000 -coldstarts=10000 | grep -v '^=== '
 		go test -count=1 -v -timeout=10h ./instance/internal/position/positiontest -seed="$FIRST_SEED" -runs=200 |
 			grep -v '^=== '
 		go test -count=1 ./instance/internal/work -run=TestOneCommandRuns -seeds=1000
 	else
-		go test -count=1 -v -timeout=20m ./election/internal/electiontest -seed="$FIRST_SEED" -hours=1 -storehours=0.5 \
+		go test -count=1 -v -timeout=20m ./instance/internal/electiontest -seed="$FIRST_SEED" -hours=1 -storehours=0.5 \
 			-losshours=2 -oddhours=0.25 -handovers=100 -failovers=100 -coldstarts=100 \
 			-run='Chaos|Loss|Handovers|Odd|Failovers|ColdStarts|StoreTakeover|StoreOnly' | grep -v '^=== '
 	fi

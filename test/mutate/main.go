@@ -52,7 +52,7 @@ var areas = map[string]area{
 	},
 	"election": {
 		files:  []string{"election/*.go"},
-		suites: []string{"election", "election/internal/electiontest", "instance/internal/position/positiontest"},
+		suites: []string{"election", "instance/internal/electiontest", "instance/internal/position/positiontest"},
 	},
 	"cache": {
 		files:  []string{"cache/*.go"},

@@ -67,8 +67,8 @@ func TestInitOnCopy(t *testing.T) {
 // TestForcedMasterGetsNewRegister: where the database decides alone, the instances learn of a forced master only from
 // the register. So a claim, which cannot win with the new register, must not occupy it.
 func TestForcedMasterGetsNewRegister(t *testing.T) {
-	old := listing(&witness.State{Value: register.New("old", witness.State{})}, 1)
-	at := &witness.State{Value: register.New("new", witness.State{})}
+	old := listing(&witness.State{Value: newRegister("old", witness.State{})}, 1)
+	at := &witness.State{Value: newRegister("new", witness.State{})}
 	a, b := newMachine(t, 'a', at, "old"), newMachine(t, 'b', at, "old")
 	a.v.cfg.Quorum, b.v.cfg.Quorum, a.voters, b.voters = 1, 1, old, old
 	for i := range 20 {

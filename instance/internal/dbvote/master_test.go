@@ -1,7 +1,12 @@
 package dbvote
 
 import (
+	"cmp"
+	"encoding/json"
+	"os"
+	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/witness"
 )
@@ -23,5 +28,38 @@ func TestMaster(t *testing.T) {
 	b.asks()
 	if id, name, epoch := b.v.Master(); id != a.v.cfg.Self || name != "a" || epoch != 3 {
 		t.Errorf("got %v, %q, epoch %d", id, name, epoch)
+	}
+}
+
+// The next master runs the fence command for the master that the register names. Up to 0.1.0 a register has no name,
+// and so leaves nobody to fence.
+func TestRegistersNameTheirMaster(t *testing.T) {
+	paths, _ := filepath.Glob("../../../test/compat/stored/testdata/*/register.json") // The pattern is valid.
+	if len(paths) == 0 {
+		t.Fatal("no release has a recorded register")
+	}
+
+	for _, path := range paths {
+		t.Run(filepath.Base(filepath.Dir(path)), func(t *testing.T) {
+			var r struct {
+				ID, Holder, Name, Life, Server string
+				Reign                          uint64
+			}
+			value, err := os.ReadFile(path)
+			if err := cmp.Or(err, json.Unmarshal(value, &r)); err != nil || r.Holder == "" {
+				t.Fatalf("the register %s has no holder, or the error %v", value, err)
+			}
+
+			wantEpoch := r.Reign
+			if r.Name == "" {
+				wantEpoch = 0
+			}
+
+			voter := NewVoter(Config{Delay: time.Second, Retries: 3, Quorum: 2, Register: r.ID})
+			voter.Answered(0, Call{}, witness.State{Value: string(value), Life: r.Life, Server: r.Server}, nil)
+			if _, name, epoch := voter.Master(); name != r.Name || epoch != wantEpoch {
+				t.Errorf("the master is %q in the epoch %d, want %q in %d", name, epoch, r.Name, wantEpoch)
+			}
+		})
 	}
 }

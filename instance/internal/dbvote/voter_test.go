@@ -144,7 +144,7 @@ func TestEmptyStore(t *testing.T) {
 // TestAnswersItsPacket: a vote counts from when the packet left that the store
 // was asked with, whatever was sent since.
 func TestAnswersItsPacket(t *testing.T) {
-	at := &witness.State{Value: register.New("x", witness.State{})}
+	at := &witness.State{Value: newRegister("x", witness.State{})}
 	a := newMachine(t, 'a', at, "")
 	a.passes(6 * time.Second)
 	a.sends(1, false)
@@ -161,7 +161,7 @@ func TestAnswersItsPacket(t *testing.T) {
 // TestLateSwap: a swap that is done after its deadline gives no vote, and the
 // next one goes on from it.
 func TestLateSwap(t *testing.T) {
-	at := &witness.State{Value: register.New("x", witness.State{})}
+	at := &witness.State{Value: newRegister("x", witness.State{})}
 	a := newMachine(t, 'a', at, "")
 	a.passes(6 * time.Second)
 	a.sends(1, false)
@@ -183,13 +183,13 @@ func TestLateSwap(t *testing.T) {
 // TestNewRegister: who may hold the vote keeps it for its time, also when the
 // register is made anew.
 func TestNewRegister(t *testing.T) {
-	at := &witness.State{Value: register.New("x", witness.State{})}
+	at := &witness.State{Value: newRegister("x", witness.State{})}
 	a, b := newMachine(t, 'a', at, ""), newMachine(t, 'b', at, "")
 	a.passes(6 * time.Second)
 	a.sends(7, false)
 	a.asks()
 	b.passes(2 * time.Second)
-	at.Value = register.New("y", *at)
+	at.Value = newRegister("y", *at)
 	b.sends(8, false)
 	if b.passes(5 * time.Second); register.Parse(at.Value).Holder != "" {
 		t.Fatalf("b has the vote after %v", b.now-time.Hour)
@@ -201,7 +201,7 @@ func TestNewRegister(t *testing.T) {
 
 // TestBrokenStore: one that does not do what it says is an error, not a loop.
 func TestBrokenStore(t *testing.T) {
-	at := &witness.State{Value: register.New("x", witness.State{})}
+	at := &witness.State{Value: newRegister("x", witness.State{})}
 	a := newMachine(t, 'a', at, "")
 	a.passes(6 * time.Second)
 	a.sends(1, false)
@@ -235,7 +235,7 @@ func TestLook(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	f.Add(register.New("x", witness.State{Value: `{"id":"y","epoch":7}`, Life: "1"}))
+	f.Add(newRegister("x", witness.State{Value: `{"id":"y","epoch":7}`, Life: "1"}))
 	f.Add(`{"id":"x","holder":"00","epoch":9223372036854775808}`)
 	f.Add(`{"id":"x","holder":"0123456789abcdef0123456789abcdef","packet":3,"reign":1,"epoch":1,"down_ms":5000,"seen":["",""]}`)
 	f.Fuzz(func(t *testing.T, value string) {
@@ -250,7 +250,7 @@ func FuzzParse(f *testing.F) {
 
 // keeping is a register that a has been the master of, in a store that keeps each value.
 func keeping(t *testing.T) (at *witness.State, a, b *machine) {
-	at = &witness.State{Value: register.New("x", witness.State{}), Keeps: true}
+	at = &witness.State{Value: newRegister("x", witness.State{}), Keeps: true}
 	a, b = newMachine(t, 'a', at, ""), newMachine(t, 'b', at, "")
 	a.passes(6 * time.Second)
 	for range 3 {
@@ -367,7 +367,7 @@ func TestLongLeaseIsRenewedInTime(t *testing.T) {
 
 // TestReadOnly: a store that is read and not written has no vote until it is.
 func TestReadOnly(t *testing.T) {
-	at := &witness.State{Value: register.New("x", witness.State{})}
+	at := &witness.State{Value: newRegister("x", witness.State{})}
 	a := newMachine(t, 'a', at, "")
 	a.sends(0, false)
 	if a.asks() == nil || a.v.Err() != nil {
@@ -437,7 +437,7 @@ func TestWhichTestWrite(t *testing.T) {
 
 // TestOtherCluster: a register that others renew, whom nobody here hears, stays theirs.
 func TestOtherCluster(t *testing.T) {
-	at := &witness.State{Value: register.New("x", witness.State{})}
+	at := &witness.State{Value: newRegister("x", witness.State{})}
 	a := newMachine(t, 'a', at, "")
 	a.v.Hears(a.now, heartbeat.InstanceID{'b'}, "orders-2")
 	a.passes(6 * time.Second)
@@ -516,4 +516,17 @@ func TestOtherClusterStaysQuiet(t *testing.T) {
 	if at.Value != was || register.Parse(was).Quiet == 0 {
 		t.Errorf("the register is %s after %s", at.Value, was)
 	}
+}
+
+// newRegister returns a register with the id, as an operator has ordered it. It keeps the epoch and the lease of a vote
+// in the database's previous state, because that vote may still be valid.
+func newRegister(id string, old witness.State) string {
+	was := register.Parse(old.Value).WithShortLease()
+	return register.Register{
+		ID:      id,
+		Epoch:   was.HighestVotedEpoch(old.Life),
+		DownMs:  was.DownMs,
+		Life:    old.Life,
+		Ordered: true,
+	}.String()
 }

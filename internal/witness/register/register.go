@@ -118,20 +118,6 @@ func (r Register) String() string {
 	return string(b)
 }
 
-// New returns the initial database value for a witness with the given id. A vote in the database's previous
-// state, old, may still be valid. The new value therefore keeps that vote's lease duration, which the witness
-// waits out before it votes again.
-func New(id string, old State) string {
-	was := Parse(old.Value).WithShortLease()
-	return Register{
-		ID:      id,
-		Epoch:   was.HighestVotedEpoch(old.Life),
-		DownMs:  was.DownMs,
-		Life:    old.Life,
-		Ordered: true,
-	}.String()
-}
-
 // LostEpochs is a safety margin for a database that was restored from a backup and may have lost recent
 // votes. The witness then skips this many epochs, so that it does not vote twice in the same epoch.
 const LostEpochs = 1000

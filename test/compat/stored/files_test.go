@@ -15,9 +15,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/interlok-ha/interlok-ha/instance/testdata/dbvote"
 	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/host/clone"
 	"github.com/interlok-ha/interlok-ha/internal/release"
@@ -74,27 +72,6 @@ func TestRegistersKeepTheirVotes(t *testing.T) {
 			_, err = register.Init(t.Context(), db)
 			if got := parseRegister(t, db.Value); err != nil || got != want {
 				t.Errorf("Init leaves %+v and the error %v, want %+v", got, err, want)
-			}
-		})
-	}
-}
-
-// The next master runs the fence command for the master that the register names. Up to 0.1.0 a register has no name,
-// and so leaves nobody to fence.
-func TestRegistersNameTheirMaster(t *testing.T) {
-	for _, path := range recordings(t, "register.json") {
-		t.Run(releaseOf(path), func(t *testing.T) {
-			value := string(must(os.ReadFile(path)))
-			r := parseRegister(t, value)
-			wantEpoch := r.Reign
-			if r.Name == "" {
-				wantEpoch = 0
-			}
-
-			voter := dbvote.NewVoter(dbvote.Config{Delay: time.Second, Retries: 3, Quorum: 2, Register: r.ID})
-			voter.Answered(0, dbvote.Call{}, witness.State{Value: value, Life: r.Life, Server: r.Server}, nil)
-			if _, name, epoch := voter.Master(); name != r.Name || epoch != wantEpoch {
-				t.Errorf("the master is %q in the epoch %d, want %q in %d", name, epoch, r.Name, wantEpoch)
 			}
 		})
 	}

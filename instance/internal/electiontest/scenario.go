@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/rule"
-	"github.com/interlok-ha/interlok-ha/instance/testdata/dbvote"
+	"github.com/interlok-ha/interlok-ha/instance/internal/dbvote"
+	"github.com/interlok-ha/interlok-ha/internal/election/rule"
 )
 
 // Scenario is one run: who takes part, over which network, and what happens.

@@ -83,7 +83,7 @@ func invariants(r *Report) string {
 
 // TestRulesHaveNames finds rules of package election that no ablation covers.
 func TestRulesHaveNames(t *testing.T) {
-	f, err := parser.ParseFile(token.NewFileSet(), filepath.Join("..", "rule", "rule.go"), nil, 0)
+	f, err := parser.ParseFile(token.NewFileSet(), "../../../internal/election/rule/rule.go", nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,9 @@
 // memory or without. Every packet goes through package heartbeat as bytes.
 // After every step the invariants of PROTOCOL.md §7 are checked.
 //
+// It lies below instance, because it runs the election together with the voter
+// of a witness database, package dbvote.
+//
 // A [Scenario] is a text: settings, then what happens when. [Chaos] writes
 // such texts from a seed. The same scenario gives the same run to the last
 // bit ([Report.Hash]), so a failure is replayed by its text.

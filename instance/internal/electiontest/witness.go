@@ -10,7 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/instance/testdata/dbvote"
+	"github.com/interlok-ha/interlok-ha/instance/internal/dbvote"
 	"github.com/interlok-ha/interlok-ha/internal/witness/register"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
@@ -43,7 +43,7 @@ func newStore(s *sim) *store {
 	at := witness.State{Life: "0", Server: "first"}
 	st := &store{s: s, at: at, slow: 10 * time.Millisecond, cut: map[string]bool{}}
 	if s.sc.Quorum == 1 { // the store alone decides: an operator has made the register
-		st.at.Value = register.New("sim", st.at)
+		st.at.Value = register.Register{ID: "sim", Life: at.Life, Ordered: true}.String()
 	}
 	return st
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/instance/testdata/dbvote"
+	"github.com/interlok-ha/interlok-ha/instance/internal/dbvote"
 	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 

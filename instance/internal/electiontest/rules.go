@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/election/internal/rule"
+	"github.com/interlok-ha/interlok-ha/internal/election/rule"
 )
 
 // Lack is a set of the things around the machine that a scenario can do without.
