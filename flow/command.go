@@ -11,13 +11,14 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/host/timing"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowclient"
 )
 
 // clients has the client for each socket, so that all calls share its connections.
 var clients sync.Map
 
 // dial returns the engine of the instance whose command this program is.
-func dial() (*adminclient.FlowClient, error) {
+func dial() (*flowclient.Client, error) {
 	path := os.Getenv("INTERLOK_HA_SOCKET")
 	if path == "" {
 		return nil, errors.New("INTERLOK_HA_SOCKET is not set; start this program with: interlok-ha run -- PROGRAM, " +
@@ -26,9 +27,9 @@ func dial() (*adminclient.FlowClient, error) {
 
 	c, ok := clients.Load(path)
 	if !ok {
-		c, _ = clients.LoadOrStore(path, adminclient.NewFlowClient(path))
+		c, _ = clients.LoadOrStore(path, flowclient.New(path))
 	}
-	return c.(*adminclient.FlowClient), nil
+	return c.(*flowclient.Client), nil
 }
 
 // Run runs the workflows in a program that is the command of `interlok-ha run`, beginning with the runs that the last

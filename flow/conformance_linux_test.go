@@ -60,7 +60,7 @@ func (r *rig) results() {
 	r.start("plain", steps("c"))
 
 	other := flowapi.Run{Workflow: "script", ID: "plain", Input: []byte(`"other"`), Compare: true}
-	if err := r.engine.Start(r.t.Context(), other); admin.KindOf(err) != flowapi.KindDiffers {
+	if err := r.engine.Start(r.t.Context(), other); admin.KindOf(err) != admin.KindDiffers {
 		r.t.Errorf("a start with another input gives the error %v, want the kind differs", err)
 	}
 

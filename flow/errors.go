@@ -9,7 +9,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/failure"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // Errors that callers can test for with errors.Is.
@@ -56,7 +55,7 @@ func (e apiError) Unwrap() []error {
 		admin.KindNotMaster: ErrNotMaster,
 		admin.KindFull:      ErrFull,
 		admin.KindUnknown:   ErrUnknown,
-		flowapi.KindDiffers: ErrDiffers,
+		admin.KindDiffers:   ErrDiffers,
 	}
 	if s := sentinels[e.cause.Kind]; s != nil {
 		return []error{e.cause, s}

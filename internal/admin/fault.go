@@ -28,6 +28,7 @@ const (
 	KindNoReplica    Kind = "no-replica"     // no slave can confirm that it has recorded the step: 503
 	KindUnavailable  Kind = "unavailable"    // the instance is stopping: 503
 	KindInternal     Kind = "internal"       // an error in interlok-ha: 500
+	KindDiffers      Kind = "differs"        // the run exists with another input: 409
 	KindNotReached   Kind = "not-reached"    // no instance answers (client only)
 	KindAmbiguous    Kind = "several"        // more than one instance answers (client only)
 	KindBadSocket    Kind = "bad-socket"     // the socket cannot be created or used

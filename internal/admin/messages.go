@@ -7,17 +7,16 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // The states of a message. Only the run of a workflow is running or given up, and then it is in flight too.
 const (
 	MessageInFlight  = "in-flight"
-	MessageRunning   = flowapi.Running
-	MessageGivenUp   = flowapi.GivenUp
-	MessageDone      = flowapi.Done
-	MessageFailed    = flowapi.Failed
-	MessageCancelled = flowapi.Cancelled
+	MessageRunning   = "running"
+	MessageGivenUp   = "given-up"
+	MessageDone      = "done"
+	MessageFailed    = "failed"
+	MessageCancelled = "cancelled"
 )
 
 // The codes of the advice about deliveries that an operator has to check at their receivers.

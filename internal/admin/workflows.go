@@ -1,5 +1,33 @@
 package admin
 
+// The phases of a run that has the state [MessageRunning].
+const (
+	PhaseWorking  = "working"  // an attempt is in progress
+	PhaseQueued   = "queued"   // it waits for a slot, or for a program that defines its workflow
+	PhaseSleeping = "sleeping" // it waits for the end of a sleep
+	PhaseRetrying = "retrying" // a step or the function has failed, and waits for its next try
+	PhaseWaiting  = "waiting"  // it waits for a signal or a child
+)
+
+// MaxRunID limits the bytes of a run's id, and of an order key.
+const MaxRunID = 700
+
+// RunStates returns all states of a run.
+func RunStates() []string {
+	return []string{MessageRunning, MessageGivenUp, MessageDone, MessageFailed, MessageCancelled}
+}
+
+// Phases returns all phases of a run.
+func Phases() []string {
+	return []string{PhaseWorking, PhaseQueued, PhaseSleeping, PhaseRetrying, PhaseWaiting}
+}
+
+// CheckPhase returns an error if a text is neither empty nor a phase.
+func CheckPhase(phase string) error { return CheckWord("phase", phase, Phases()) }
+
+// CheckOrderKey returns an error if a run cannot have this order key.
+func CheckOrderKey(key string) error { return CheckText("the order key", key, MaxRunID) }
+
 // WorkflowList has the workflows that an instance knows, in the order of their names.
 type WorkflowList struct {
 	Workflows []WorkflowSummary `json:"workflows"`

@@ -19,6 +19,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowclient"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
@@ -166,7 +167,7 @@ func (p *page) checkWaitingRun(t *testing.T, socket string) {
 		}
 	}()
 	run := flowapi.Run{Workflow: "approvals", ID: "r-1", Input: []byte("1")}
-	if err := adminclient.NewFlowClient(socket).Start(ctx, run); err != nil {
+	if err := flowclient.New(socket).Start(ctx, run); err != nil {
 		t.Fatal(err)
 	}
 

@@ -7,15 +7,15 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowclient"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
 // giveUp plays a program whose run charges, and is then given up.
 func giveUp(t *testing.T, socket, id string) {
 	t.Helper()
-	c, tasks := adminclient.NewFlowClient(socket), make(chan flowapi.Task, 100)
+	c, tasks := flowclient.New(socket), make(chan flowapi.Task, 100)
 	t.Cleanup(c.CloseIdleConnections)
 	go func() {
 		work := flowapi.Work{Workflows: []flowapi.Workflow{{Name: "orders"}}}
@@ -29,7 +29,7 @@ func giveUp(t *testing.T, socket, id string) {
 
 	// A test may have started the run itself, with another input.
 	err := c.Start(t.Context(), flowapi.Run{Workflow: "orders", ID: id, Input: []byte(quote(hostile))})
-	if err != nil && admin.KindOf(err) != flowapi.KindDiffers {
+	if err != nil && admin.KindOf(err) != admin.KindDiffers {
 		t.Fatal(err)
 	}
 	lab.Wait(t, "the run has begun", soon, func() bool { return len(tasks) > 0 })

@@ -1,5 +1,6 @@
 package manual
 
+
 import (
 	"encoding/json"
 	"fmt"
@@ -14,8 +15,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // The following types are the parts of an OpenAPI document that the page shows.
@@ -126,7 +125,6 @@ func TestReference(t *testing.T) {
 	for _, m := range kinds.FindAllStringSubmatch(read(t, "internal/admin/fault.go"), -1) {
 		page += Row(m[3], Code(m[1]), m[2])
 	}
-	page += Row("409", Code(flowapi.KindDiffers), "the run exists with another input")
 	page += "\n## Types\n\nFields in bold are required in a request, and always present in an answer.\n"
 	comments := fieldComments(t, "internal/admin")
 	for _, name := range []string{

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowclient"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -19,7 +19,7 @@ type site struct {
 	t        *testing.T
 	cluster  *lab.Cluster
 	instance *lab.Instance
-	flows    *adminclient.FlowClient
+	flows    *flowclient.Client
 	dir, url string
 }
 
@@ -30,7 +30,7 @@ func newSite(t *testing.T, args string, set ...string) *site {
 	command, dir := inCopy(t, c, "testdata", strings.ReplaceAll(args, "PORT", port))
 	s := &site{t: t, cluster: c, instance: c.Start("a", command...), dir: dir, url: "http://127.0.0.1:" + port}
 	c.Settled(patience)
-	s.flows = adminclient.NewFlowClient(c.Socket("a"))
+	s.flows = flowclient.New(c.Socket("a"))
 	t.Cleanup(s.flows.CloseIdleConnections)
 	return s
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowclient"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/witnesstest"
 )
@@ -92,7 +92,7 @@ func (b *bank) holdNext() (release func()) {
 // awaitRuns waits until all transfers are done.
 func (b *bank) awaitRuns() {
 	b.t.Helper()
-	master := site{t: b.t, flows: adminclient.NewFlowClient(b.cluster.Socket(b.cluster.Settled(patience).Name))}
+	master := site{t: b.t, flows: flowclient.New(b.cluster.Socket(b.cluster.Settled(patience).Name))}
 	defer master.flows.CloseIdleConnections()
 	for id := range b.submitted {
 		if o := master.end(flowapi.Run{Workflow: "transfers", ID: strconv.Itoa(id)}); o.State != flowapi.Done {

@@ -15,7 +15,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // messageChangeTimeout is how long retry and cancel wait for an election, and for the commit.
@@ -50,11 +49,11 @@ func messageFilters(q *admin.MessageQuery) *flag.FlagSet {
 	})
 	params.Func("phase", "", func(text string) error {
 		q.Phase = text
-		return flowapi.CheckPhase(text)
+		return admin.CheckPhase(text)
 	})
 	params.Func("orderKey", "", func(text string) error {
 		q.OrderKey = text
-		return flowapi.CheckOrderKey(text)
+		return admin.CheckOrderKey(text)
 	})
 	params.Func("label", "", func(text string) error {
 		q.Label = text

@@ -177,7 +177,7 @@ var parameters = map[string]object{
 	},
 	"phase": {
 		"description": "Select only `running` runs that are in this phase",
-		"schema":      object{"type": "string", "enum": flowapi.Phases()},
+		"schema":      object{"type": "string", "enum": admin.Phases()},
 	},
 	"reuse": {
 		"description": "Allow cached counts, so that polling stays cheap. The answer's field `ageMs` has the age of " +

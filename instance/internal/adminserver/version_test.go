@@ -14,11 +14,11 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
 	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowclient"
 )
 
 // otherRelease plays an instance of another release.
@@ -70,7 +70,9 @@ func callsTo(t *testing.T, h http.Handler) map[string]func() error {
 			_, err := client.Resume(t.Context())
 			return err
 		},
-		admin.FlowStart: func() error { return client.StartRun(t.Context(), flowapi.Run{Workflow: "w", ID: "1"}) },
+		admin.FlowStart: func() error {
+			return flowclient.StartRun(t.Context(), client, flowapi.Run{Workflow: "w", ID: "1"})
+		},
 	}
 }
 
@@ -97,7 +99,7 @@ func TestClientsSendNoWorkToAnInstanceThatIsTooOld(t *testing.T) {
 
 func TestLibrarySendsNoWorkToAnInstanceOfTheLastRelease(t *testing.T) {
 	instance := &otherRelease{level: strconv.Itoa(release.Level - 1), version: release.OldestVersion}
-	engine := adminclient.NewFlowClient(clientOf(t, instance).Path())
+	engine := flowclient.New(clientOf(t, instance).Path())
 	t.Cleanup(engine.CloseIdleConnections)
 
 	err := engine.Start(t.Context(), flowapi.Run{Workflow: "w", ID: "1"})

@@ -9,7 +9,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/runs"
 )
 
 // This file chooses which of the messages that the previous master left in flight are listed by id in a term's record.
@@ -56,7 +55,7 @@ func findCutOff(messages *cache.Named) (ids []string) {
 // of a workflow with an open attempt, or another message with an open step.
 func cutOffIn(value []byte) (_ cutOffMessage, ok bool) {
 	payload := codec.FlowPayload(value)
-	if payload != nil && !runs.IsOpen(payload) {
+	if payload != nil && !codec.HasOpenAttempt(payload) {
 		return cutOffMessage{}, false
 	}
 

@@ -128,7 +128,7 @@ func (k Runs) DescribeWorkflow(w *admin.WorkflowSummary) {
 	w.NextDue = kinds.TimeOf(due.Next.UnixMilli())
 	w.ScheduleWarning = flowapi.Workflow{Cron: due.Cron}.ScheduleWarning()
 
-	for _, word := range slices.Concat(flowapi.States(), flowapi.Phases()) {
+	for _, word := range slices.Concat(admin.RunStates(), admin.Phases()) {
 		w.Counts[word] = 0
 	}
 }

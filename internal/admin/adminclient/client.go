@@ -184,11 +184,12 @@ func (c *Client) do(ctx context.Context, method, path string, body any, read fun
 		return fmt.Errorf("cannot build the request: %w", err)
 	}
 	req.Header.Set("Content-Type", kind)
-	return c.send(req, read)
+	return c.Send(req, read)
 }
 
-// send is like do, but takes a request that the caller has built.
-func (c *Client) send(req *http.Request, read func(io.Reader) error) error {
+// Send sends a request that the caller has built, and passes the body of the response to read. If the status is not
+// 200, it returns the error from the response.
+func (c *Client) Send(req *http.Request, read func(io.Reader) error) error {
 	ctx, cancel := context.WithCancelCause(req.Context())
 	defer cancel(nil)
 

@@ -5,7 +5,6 @@ import (
 	"net/http"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 var kinds = map[admin.Kind]struct {
@@ -22,6 +21,7 @@ var kinds = map[admin.Kind]struct {
 	admin.KindMisdirected:  {http.StatusMisdirectedRequest, "not this instance's name"},
 	admin.KindRefused:      {http.StatusConflict, "refused in this state"},
 	admin.KindDuplicate:    {http.StatusConflict, "under way or done"},
+	admin.KindDiffers:      {http.StatusConflict, "the run has another input"},
 	admin.KindNotMaster:    {http.StatusConflict, "not the master"},
 	admin.KindIneligible:   {http.StatusConflict, "may not become master"},
 	admin.KindTimeout:      {http.StatusGatewayTimeout, "not done in time"},
@@ -30,8 +30,6 @@ var kinds = map[admin.Kind]struct {
 	admin.KindNoReplica:    {http.StatusServiceUnavailable, "no slave confirms it"},
 	admin.KindUnavailable:  {http.StatusServiceUnavailable, "the instance is stopping"},
 	admin.KindInternal:     {http.StatusInternalServerError, "internal error"},
-
-	flowapi.KindDiffers: {http.StatusConflict, "the run has another input"},
 }
 
 type partialError struct {

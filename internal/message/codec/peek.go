@@ -47,6 +47,14 @@ func FlowPayload(b []byte) (payload []byte) {
 	return payload
 }
 
+// HasOpenAttempt reports whether the last attempt of a run in flight has not ended, given its [FlowPayload].
+func HasOpenAttempt(payload []byte) bool {
+	header, _, _ := bytes.Cut(payload, []byte("\n"))
+
+	// The search is for "open":true without its first two bytes, because it is fastest if it begins with a rare byte.
+	return bytes.Contains(header, []byte(`pen":true`))
+}
+
 // IsDropped reports whether a value is a message whose failure has the reason record.Dropped.
 func IsDropped(b []byte) bool { return string(ErrorOf(b)) == wordings[record.Dropped].before }
 

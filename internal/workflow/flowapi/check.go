@@ -8,38 +8,27 @@ import (
 	"strings"
 	"time"
 	"unicode"
-	"unicode/utf8"
 
 	"github.com/robfig/cron/v3"
+
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // Limits of names, in bytes. Together they fit into a key of the cache.
 const (
 	maxName = 200
-	MaxID   = 700
+	MaxID   = admin.MaxRunID
 )
-
-// checkText returns an error, which names the text as what, unless the text is 1 to most bytes of plain text.
-func checkText(what, text string, most int) error {
-	if text == "" || len(text) > most || !isPlainText(text) {
-		return fmt.Errorf("%s %.64q must be 1 to %d bytes of UTF-8 without control characters", what, text, most)
-	}
-	return nil
-}
-
-func isPlainText(text string) bool {
-	return utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl)
-}
 
 func checkWorkflowName(name string) error {
 	if strings.Contains(name, "/") {
 		return fmt.Errorf("the workflow's name %.64q must not contain a slash", name)
 	}
-	return checkText("the workflow's name", name, maxName)
+	return admin.CheckText("the workflow's name", name, maxName)
 }
 
 // CheckStepName returns an error if a step cannot have this name.
-func CheckStepName(name string) error { return checkText("the step's name", name, maxName) }
+func CheckStepName(name string) error { return admin.CheckText("the step's name", name, maxName) }
 
 // CheckSize returns an error if an input or a result is too large.
 func CheckSize(what string, value []byte) error {
@@ -52,11 +41,11 @@ func CheckSize(what string, value []byte) error {
 
 // Check returns an error if the name, the id, the form or the order key is not valid.
 func (r Run) Check() error {
-	err := cmp.Or(checkWorkflowName(r.Workflow), checkText("the id", r.ID, MaxID), checkForm(r.Form))
+	err := cmp.Or(checkWorkflowName(r.Workflow), admin.CheckText("the id", r.ID, MaxID), checkForm(r.Form))
 	if err != nil || r.OrderKey == "" {
 		return err
 	}
-	return CheckOrderKey(r.OrderKey)
+	return admin.CheckOrderKey(r.OrderKey)
 }
 
 // Check returns an error if a setting is not valid.

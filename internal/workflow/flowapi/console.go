@@ -5,8 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
-	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // Console is the part of an [Engine] with which a program reads and cancels runs. It works on every instance.
@@ -26,18 +26,12 @@ type Cancellation struct {
 
 // The phases of a run that has the state [Running].
 const (
-	Working  = "working"  // an attempt is in progress
-	Queued   = "queued"   // it waits for a slot, or for a program that defines its workflow
-	Sleeping = "sleeping" // it waits for the end of a sleep
-	Retrying = "retrying" // a step or the function has failed, and waits for its next try
-	Waiting  = "waiting"  // it waits for a signal or a child
+	Working  = admin.PhaseWorking
+	Queued   = admin.PhaseQueued
+	Sleeping = admin.PhaseSleeping
+	Retrying = admin.PhaseRetrying
+	Waiting  = admin.PhaseWaiting
 )
-
-// States returns all states of a run.
-func States() []string { return []string{Running, GivenUp, Done, Failed, Cancelled} }
-
-// Phases returns all phases of a run.
-func Phases() []string { return []string{Working, Queued, Sleeping, Retrying, Waiting} }
 
 // The default and the greatest value of RunQuery.Limit.
 const (
@@ -59,18 +53,8 @@ func (q RunQuery) Check() error {
 	if q.Limit < 0 || q.Limit > MaxListed {
 		return fmt.Errorf("the limit must be from 1 to %d; for more runs, continue after the last id", MaxListed)
 	}
-	return cmp.Or(checkWorkflowName(q.Workflow), checkWord("state", q.State, States()), CheckPhase(q.Phase))
-}
-
-// CheckPhase returns an error if a text is neither empty nor a phase.
-func CheckPhase(phase string) error { return checkWord("phase", phase, Phases()) }
-
-// checkWord returns an error, which names the word as what, unless the word is empty or one of the known ones.
-func checkWord(what, word string, known []string) error {
-	if word != "" && !slices.Contains(known, word) {
-		return fmt.Errorf("the %s %.64q is not known; write one of %s", what, word, strings.Join(known, ", "))
-	}
-	return nil
+	stateErr := admin.CheckWord("state", q.State, admin.RunStates())
+	return cmp.Or(checkWorkflowName(q.Workflow), stateErr, admin.CheckPhase(q.Phase))
 }
 
 // RunList is the answer to a [RunQuery].

@@ -9,6 +9,8 @@ package flowapi
 import (
 	"context"
 	"encoding/json"
+
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // MaxValue is the greatest size of an input or a result as JSON, in bytes.
@@ -50,8 +52,8 @@ type Run struct {
 	Child bool `json:"child,omitempty"`
 	// OrderKey makes the run wait until the earlier runs of its workflow with that key have ended.
 	OrderKey string `json:"orderKey,omitempty"`
-	// Compare requests an error of the kind [KindDiffers] if the run exists with another input. It has no effect on a
-	// child. On a route it is [CompareHeader].
+	// Compare requests an error of the kind [admin.KindDiffers] if the run exists with another input. It has no effect
+	// on a child. On a route it is [CompareHeader].
 	Compare bool `json:"-"`
 }
 
@@ -60,9 +62,6 @@ const (
 	CompareHeader = "Interlok-Compare"
 	CompareInput  = "input"
 )
-
-// KindDiffers is the kind of the error for a start whose input differs from that of the existing run.
-const KindDiffers = "differs"
 
 // Signal is an event for a run. Of the signals with the same name and key, only the first counts.
 type Signal struct {
@@ -76,11 +75,11 @@ type Signal struct {
 
 // The states of a run.
 const (
-	Running   = "running"   // it has not ended; it may be waiting for its turn, or for a time
-	Done      = "done"      // its function has returned a result
-	Failed    = "failed"    // its function has returned a permanent error
-	GivenUp   = "given-up"  // it cannot go on until somebody retries it
-	Cancelled = "cancelled" // somebody has ended it
+	Running   = admin.MessageRunning   // it has not ended; it may be waiting for its turn, or for a time
+	Done      = admin.MessageDone      // its function has returned a result
+	Failed    = admin.MessageFailed    // its function has returned a permanent error
+	GivenUp   = admin.MessageGivenUp   // it cannot go on until somebody retries it
+	Cancelled = admin.MessageCancelled // somebody has ended it
 )
 
 // Outcome is the state of a run or a step, with its result or error.

@@ -1,5 +1,7 @@
 package flowapi
 
+import "github.com/interlok-ha/interlok-ha/internal/admin"
+
 // The form of a stored value says how a program in Python converts its JSON, with the help of the type annotation of
 // the parameter or result. A value without a form is plain JSON.
 const (
@@ -9,5 +11,5 @@ const (
 )
 
 func checkForm(form string) error {
-	return checkWord("form", form, []string{FormGiven, FormTyped, FormObjects})
+	return admin.CheckWord("form", form, []string{FormGiven, FormTyped, FormObjects})
 }

@@ -15,9 +15,6 @@ var errOrderedSchedule = errors.New("a schedule gives its runs no order key; " +
 	"let a scheduled workflow spawn this one as a child, " +
 	"and give the scheduled one a concurrency of 1, so that missed runs keep their order")
 
-// CheckOrderKey returns an error if a run cannot have this order key.
-func CheckOrderKey(key string) error { return checkText("the order key", key, MaxID) }
-
 // MarkOrdered sets Ordered in the workflows that a value of [OrderedHeader] lists.
 func (w Work) MarkOrdered(positions string) error {
 	if positions == "" {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // PathOf returns the branch in which a step is called, or "" for the function itself. The step "ship#2.7.1" is the
@@ -29,7 +31,7 @@ func Parallel(slot, other string) bool {
 // Check returns an error if the run, the name or the key is not valid.
 func (s Signal) Check() error {
 	run := Run{Workflow: s.Workflow, ID: s.ID, Form: s.Form}
-	return cmp.Or(run.Check(), CheckSignalName(s.Name), checkText("the signal's key", s.Key, MaxID))
+	return cmp.Or(run.Check(), CheckSignalName(s.Name), admin.CheckText("the signal's key", s.Key, MaxID))
 }
 
 // CheckSignalName returns an error if a signal cannot have this name.
@@ -37,5 +39,5 @@ func CheckSignalName(name string) error {
 	if strings.Contains(name, "#") { // such names announce the end of a child
 		return errors.New("the name of a signal must not contain #")
 	}
-	return checkText("the signal's name", name, maxName)
+	return admin.CheckText("the signal's name", name, maxName)
 }

@@ -129,7 +129,7 @@ func start(ctx context.Context, cfg *Config, c call) (any, error) {
 	run.Compare = c.compares
 	run.Form = cmp.Or(run.Form, c.defaultForm)
 	if key := body.GivenKey; key != nil {
-		if err := flowapi.CheckOrderKey(*key); err != nil {
+		if err := admin.CheckOrderKey(*key); err != nil {
 			return nil, admin.Usage(err.Error(), "")
 		}
 		run.OrderKey = *key

@@ -3,6 +3,7 @@ package runs
 import (
 	"slices"
 
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
@@ -25,5 +26,5 @@ func (t *term) hasDeepValue(key string) bool {
 	}
 
 	events, _ := t.store.journal(rec) // Without its journal the run cannot go on anyway.
-	return slices.ContainsFunc(events, func(e Event) bool { return flowapi.Depth(e.Value) > flowapi.MaxDepth })
+	return slices.ContainsFunc(events, func(e Event) bool { return admin.Depth(e.Value) > flowapi.MaxDepth })
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 func FuzzPeekHeaderAgreesWithHeaderOf(f *testing.F) {
@@ -18,7 +18,7 @@ func FuzzPeekHeaderAgreesWithHeaderOf(f *testing.F) {
 		if _, _, decoded := HeaderOf(&m); decoded && !peeked {
 			t.Errorf("%s is not recognised", m.Payload)
 		}
-		if !slices.Contains(flowapi.States(), state) {
+		if !slices.Contains(admin.RunStates(), state) {
 			return
 		}
 		m.Payload, _ = json.Marshal(Header{Format: format, State: state, Created: created, Result: []byte("1")})

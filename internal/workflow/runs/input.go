@@ -33,13 +33,13 @@ func (s store) checkSameInput(rec *Record, n flowapi.Run) error {
 
 // differsError returns the API error for a start whose input differs from that of the run with its id.
 func differsError(n flowapi.Run) error {
-	return apierror.New(flowapi.KindDiffers,
+	return apierror.New(admin.KindDiffers,
 		fmt.Sprintf("the run %q exists with another input, so nothing was started", keyOf(n)),
 		"give other work an id of its own, or accept this error if a repeated input may vary")
 }
 
 // isDiffers reports whether an error comes from differsError.
-func isDiffers(err error) bool { return admin.KindOf(err) == flowapi.KindDiffers }
+func isDiffers(err error) bool { return admin.KindOf(err) == admin.KindDiffers }
 
 // digestFromJournal returns the digest of a run's input, or "" if the page with that input was evicted. It serves the
 // runs that release 0.13.0 or an earlier one has written, whose header has no digest.

@@ -94,11 +94,3 @@ func Unsettled(events []Event) (last []Event) {
 	}
 	return last
 }
-
-// IsOpen returns Header.Open for the payload of a run that is in flight, and is much faster than HeaderOf.
-func IsOpen(payload []byte) bool {
-	header, _, _ := bytes.Cut(payload, []byte("\n"))
-
-	// The search is for "open":true without its first two bytes, because it is fastest if it begins with a rare byte.
-	return bytes.Contains(header, []byte(`pen":true`))
-}

@@ -43,7 +43,7 @@ func (in *Inspector) cacheCommand(
 	cmd *cobra.Command, run func(cmd *cobra.Command, c *adminclient.Client, name string, s admin.CacheStats) error,
 ) *cobra.Command {
 	var name string
-	in.instanceCommand(cmd, func(cmd *cobra.Command, c *adminclient.Client) error {
+	in.InstanceCommand(cmd, func(cmd *cobra.Command, c *adminclient.Client) error {
 		s, err := c.CacheStats(cmd.Context())
 		if err != nil {
 			return err
@@ -73,9 +73,9 @@ func (in *Inspector) cacheCommand(
 	return cmd
 }
 
-// keyText formats a key for people: unchanged if all its characters are visible, otherwise quoted
+// KeyText formats a key for people: unchanged if all its characters are visible, otherwise quoted
 // and escaped.
-func keyText(text, encoding string) string {
+func KeyText(text, encoding string) string {
 	key := rawKey(text, encoding)
 	if quoted := strconv.Quote(key); quoted != `"`+key+`"` || strings.TrimSpace(key) != key {
 		return quoted

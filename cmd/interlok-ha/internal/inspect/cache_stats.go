@@ -181,7 +181,7 @@ func printComparison(out *screen.Page, all *cachetypes.Comparison) {
 	out.Table(rows)
 	rows = [][]string{head}
 	for _, d := range all.Differing {
-		row := []string{keyText(d.Key, d.KeyEncoding)}
+		row := []string{KeyText(d.Key, d.KeyEncoding)}
 		for i, p := range all.Copies {
 			text := "absent"
 			if p.Fault != "" { // a copy that could not be compared has no versions

@@ -15,8 +15,8 @@ func TestWords(t *testing.T) {
 		"m-1": "m-1", "a b": "a b", "é": "é", " a": `" a"`, "a\n": `"a\n"`, "\x1b[2J": `"\x1b[2J"`, "\xff": `"\xff"`,
 		`"q"`: `"\"q\""`, "\u202e": `"\u202e"`,
 	} {
-		if got := keyText(in, ""); got != want {
-			t.Errorf("keyText(%q) = %s, want %s", in, got, want)
+		if got := KeyText(in, ""); got != want {
+			t.Errorf("KeyText(%q) = %s, want %s", in, got, want)
 		}
 	}
 	for in, want := range map[string]string{

@@ -62,7 +62,7 @@ func ofWorkflow(all iter.Seq2[admin.CacheChange, error], workflow string) iter.S
 
 func changeText(e admin.CacheChange, st screen.Style) string {
 	failure, _, _ := strings.Cut(e.Error, "\n")
-	columns := []string{keyText(e.Key, e.KeyEncoding), e.Workflow, e.Step, cmp.Or(e.Detail, failure)}
+	columns := []string{KeyText(e.Key, e.KeyEncoding), e.Workflow, e.Step, cmp.Or(e.Detail, failure)}
 	what := strings.TrimSpace(strings.Join(columns, "  "))
 	at := e.Time.Local().Format(screen.Clock)
 	size := screen.SizeText(int64(e.Size))

@@ -26,8 +26,8 @@ type Inspector struct {
 	AimRemedies func(*cobra.Command, admin.Status, ...[]admin.Finding)
 }
 
-// instanceCommand sets up cmd as a subcommand that connects to an instance.
-func (in *Inspector) instanceCommand(
+// InstanceCommand sets up cmd as a subcommand that connects to an instance.
+func (in *Inspector) InstanceCommand(
 	cmd *cobra.Command, run func(*cobra.Command, *adminclient.Client) error,
 ) *cobra.Command {
 	in.AddInstanceFlags(cmd)

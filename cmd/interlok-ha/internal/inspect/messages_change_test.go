@@ -8,12 +8,11 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 func TestOnlyRetryNowSelectsRunsThatPause(t *testing.T) {
 	page := admin.MessagePage{Matches: 2}
-	for _, phase := range []string{flowapi.Retrying, flowapi.Sleeping} {
+	for _, phase := range []string{admin.PhaseRetrying, admin.PhaseSleeping} {
 		run := admin.Message{ID: phase, Key: phase, Run: true, State: admin.MessageRunning, Phase: phase}
 		page.Messages = append(page.Messages, run)
 	}

@@ -23,7 +23,7 @@ func (in *Inspector) listEffectsOfOpenParts(ctx context.Context, c *adminclient.
 		for _, e := range m.Effects {
 			if e.State == "completed" && strings.HasPrefix(e.ID, prefix) {
 				in.NoteAlways(fmt.Sprintf("if item %s of %q in %s has changed, its completed effect %q runs again "+
-					"with the key %s", part.ID, part.Name, keyText(m.ID, m.IDEncoding), e.Name, e.Key))
+					"with the key %s", part.ID, part.Name, KeyText(m.ID, m.IDEncoding), e.Name, e.Key))
 			}
 		}
 	}

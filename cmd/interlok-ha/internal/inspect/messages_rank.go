@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // withOrderKeys returns the selected runs whose change concerns an order key.
@@ -65,6 +64,6 @@ func (s *selected) addTurn(m admin.Message) {
 		key:      m.Workflow + "/" + m.OrderKey,
 		started:  m.Started.UnixMilli(),
 		place:    m.Place,
-		isQueued: m.Phase == flowapi.Queued,
+		isQueued: m.Phase == admin.PhaseQueued,
 	})
 }

@@ -28,12 +28,6 @@ func TestRunThatCompensatesIsNotCalledCancelled(t *testing.T) {
 	}
 }
 
-func TestShortenedListRulesOutNoSignal(t *testing.T) {
-	if awaitsOthers([]string{"a", "b", "c", "d", "others"}, "e") || !awaitsOthers([]string{"a"}, "e") {
-		t.Error("only a complete list shows that a signal is not awaited")
-	}
-}
-
 func TestEmptyListKeepsItsHeadings(t *testing.T) {
 	const want = "ID  STATE  WORKFLOW  STEP  AGE  DOUBT  REPEATED  UNFINISHED  TO DO  PHASE  PARTS  BEHIND  ERROR\n"
 	if got, _ := runMessages(t, admin.MessagePage{}, "table", "ls"); got != want {

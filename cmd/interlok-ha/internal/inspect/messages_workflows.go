@@ -10,11 +10,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 func (in *Inspector) messagesWorkflowsCmd() *cobra.Command {
-	return in.instanceCommand(&cobra.Command{
+	return in.InstanceCommand(&cobra.Command{
 		Use:   "workflows",
 		Short: "Count the runs and messages of each workflow",
 		Long: `Count the runs of each workflow by phase and state, and show when its schedule
@@ -44,9 +43,9 @@ out.`,
 
 // printWorkflows prints a table of workflows.
 func printWorkflows(out *screen.Page, list []admin.WorkflowSummary) {
-	words := slices.Concat([]string{admin.MessageInFlight}, flowapi.Phases(), flowapi.States())
+	words := slices.Concat([]string{admin.MessageInFlight}, admin.Phases(), admin.RunStates())
 	columns := slices.DeleteFunc(words, func(word string) bool {
-		return word == flowapi.Running // each of its phases has a column instead
+		return word == admin.MessageRunning // each of its phases has a column instead
 	})
 
 	head := []string{"WORKFLOW"}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/advice/escape"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // Printer writes results in the format that --output has selected.
@@ -66,7 +65,7 @@ func (p *Printer) encode(v any, indent, yamlPrefix string, show func(*Page)) (er
 
 // maxIndented is the deepest nesting that is printed with indentation, whose size grows with the square of the depth.
 // Only a run of release 0.13.0 or an earlier one can have a value that exceeds it.
-const maxIndented = flowapi.MaxDepth + 10
+const maxIndented = admin.MaxDepth + 10
 
 func writeJSON(w io.Writer, v any, indent string) error {
 	var compact bytes.Buffer
@@ -77,7 +76,7 @@ func writeJSON(w io.Writer, v any, indent string) error {
 	}
 
 	out := &compact
-	if indent != "" && flowapi.Depth(compact.Bytes()) <= maxIndented {
+	if indent != "" && admin.Depth(compact.Bytes()) <= maxIndented {
 		out = new(bytes.Buffer)
 		_ = json.Indent(out, compact.Bytes(), "", indent) // The encoder has written valid JSON.
 	}

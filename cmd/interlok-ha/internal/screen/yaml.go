@@ -12,7 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 )
 
 // writeYAML writes v as YAML. It converts the JSON of v, so that the fields have the same names and the same order in
@@ -30,7 +30,7 @@ func writeYAML(w io.Writer, v any) error {
 		return err
 	}
 
-	if flowapi.Depth(b) > maxIndented {
+	if admin.Depth(b) > maxIndented {
 		doc.Style = yaml.FlowStyle
 	}
 

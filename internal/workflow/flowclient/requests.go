@@ -1,4 +1,4 @@
-package adminclient
+package flowclient
 
 import (
 	"bytes"
@@ -8,21 +8,22 @@ import (
 	"net/http"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowline"
 )
 
 // StartRun stores a run unless it exists, and returns once it is committed. It fails if the run has another input.
-func (c *Client) StartRun(ctx context.Context, r flowapi.Run) error {
-	return c.postToEngine(ctx, admin.FlowStart, r)
+func StartRun(ctx context.Context, c *adminclient.Client, r flowapi.Run) error {
+	return postToEngine(ctx, c, admin.FlowStart, r)
 }
 
 // SendSignal stores a signal, and returns once it is committed.
-func (c *Client) SendSignal(ctx context.Context, s flowapi.Signal) error {
-	return c.postToEngine(ctx, admin.FlowSend, s)
+func SendSignal(ctx context.Context, c *adminclient.Client, s flowapi.Signal) error {
+	return postToEngine(ctx, c, admin.FlowSend, s)
 }
 
-func (c *Client) postToEngine(ctx context.Context, path string, body any) error {
+func postToEngine(ctx context.Context, c *adminclient.Client, path string, body any) error {
 	text, err := flowline.Encode(body)
 	if err != nil {
 		return fmt.Errorf("cannot build the request: %w", err)
@@ -34,5 +35,5 @@ func (c *Client) postToEngine(ctx context.Context, path string, body any) error 
 		return fmt.Errorf("cannot build the request: %w", err)
 	}
 	req.Header.Set(flowapi.CompareHeader, flowapi.CompareInput)
-	return c.send(req, func(io.Reader) error { return nil })
+	return c.Send(req, func(io.Reader) error { return nil })
 }

@@ -1,19 +1,16 @@
-package adminclient
+package flowclient
 
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"math"
-	"net/http"
 	"sync"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
-	"github.com/interlok-ha/interlok-ha/internal/message/stream"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/network/lineio"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowline"
 )
@@ -23,7 +20,7 @@ const socketRoom = 4 << 10
 
 // These errors say that a stream has ended during a call, before or after its first task.
 var (
-	errUnanswered = errors.New("the instance has closed the connection")
+	errUnanswered = adminclient.ErrClosed
 	errCutOff     = errors.New("the connection to the instance has ended")
 )
 
@@ -77,29 +74,9 @@ func (in *inbox) wake() {
 
 // openFlowStream greets the instance, and upgrades a connection to it.
 func openFlowStream(ctx context.Context, path string) (*flowStream, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://instance"+admin.FlowWork, nil)
+	conn, err := adminclient.OpenStream(ctx, path, admin.FlowWork, flowline.Protocol)
 	if err != nil {
-		return nil, fmt.Errorf("cannot build the request: %w", err)
-	}
-	req.Header.Set("Connection", "Upgrade")
-	req.Header.Set("Upgrade", flowline.Protocol)
-
-	resp, err := sendAnnounced(new(stream.Greeting), New(path).http, req)
-	if refusal := versionRefusal(err); refusal != nil {
-		return nil, refusal
-	}
-	if err != nil {
-		return nil, noAnswer(path, err)
-	}
-
-	conn, isWritable := resp.Body.(io.ReadWriteCloser)
-	if resp.StatusCode != http.StatusSwitchingProtocols || !isWritable {
-		defer resp.Body.Close()
-		body, _ := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
-		if len(body) == 0 { // An instance that is stopping sends an empty answer.
-			return nil, noAnswer(path, errUnanswered)
-		}
-		return nil, flowProblem(body, "the instance answered "+resp.Status)
+		return nil, err
 	}
 
 	s := &flowStream{path: path, conn: conn, open: map[uint64]*inbox{}}
@@ -110,18 +87,6 @@ func openFlowStream(ctx context.Context, path string) (*flowStream, error) {
 	})
 	go s.read(lineio.NewReader(conn, math.MaxInt))
 	return s, nil
-}
-
-// flowProblem returns the error in the JSON of a problem. It has the given detail if that cannot be decoded.
-func flowProblem(text []byte, detail string) error {
-	p := admin.Problem{Kind: admin.KindInternal, Detail: detail}
-	_ = json.Unmarshal(text, &p)
-	return errorOf(p, nil)
-}
-
-func noAnswer(path string, err error) error {
-	detail := fmt.Sprintf("no answer on %s: %v", path, admin.Cause(err))
-	return &admin.Error{Kind: admin.KindNotReached, Detail: detail, Err: err}
 }
 
 // read passes each answer to its inbox, until the stream ends.
@@ -177,7 +142,7 @@ func (s *flowStream) closeIfIdle() {
 // exchange sends a call, and returns the JSON of its last answer. It abandons the call if ctx ends first.
 func (s *flowStream) exchange(ctx context.Context, call flowCall) ([]byte, error) {
 	if err := ctx.Err(); err != nil {
-		return nil, noAnswer(s.path, err)
+		return nil, adminclient.NoAnswer(s.path, err)
 	}
 
 	in := &inbox{size: len(call.body), changed: make(chan struct{}, 1)}
@@ -186,7 +151,7 @@ func (s *flowStream) exchange(ctx context.Context, call flowCall) ([]byte, error
 
 	if err := s.out.Write(ctx, flowline.CallHead(tag, call.op, call.timeout), call.body, isAlone); err != nil {
 		s.dispatch(tag, flowline.Problem, nil) // The instance will never answer it.
-		return nil, noAnswer(s.path, err)
+		return nil, adminclient.NoAnswer(s.path, err)
 	}
 	return s.await(ctx, in, call.onTask)
 }
@@ -225,7 +190,7 @@ func (s *flowStream) await(ctx context.Context, in *inbox, onTask func([]byte) e
 		select {
 		case <-in.changed:
 		case <-ctx.Done():
-			return nil, noAnswer(s.path, ctx.Err())
+			return nil, adminclient.NoAnswer(s.path, ctx.Err())
 		}
 
 		s.mu.Lock()
@@ -239,7 +204,7 @@ func (s *flowStream) await(ctx context.Context, in *inbox, onTask func([]byte) e
 			case a.kind == flowline.OK:
 				return a.body, nil
 			case a.kind != flowline.Task || onTask == nil:
-				return nil, flowProblem(a.body, "the answer is not understood")
+				return nil, adminclient.DecodeProblem(a.body, "the answer is not understood")
 			}
 
 			endError = errCutOff
@@ -248,7 +213,7 @@ func (s *flowStream) await(ctx context.Context, in *inbox, onTask func([]byte) e
 			}
 		}
 		if hasEnded {
-			return nil, noAnswer(s.path, endError)
+			return nil, adminclient.NoAnswer(s.path, endError)
 		}
 	}
 }

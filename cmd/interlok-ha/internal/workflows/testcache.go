@@ -1,31 +1,17 @@
-package main
+package workflows
 
 import (
 	"errors"
 	"net/netip"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/testkit"
 )
 
-// testEngineCmd returns the subcommand that interlok_ha.testing starts. It ends with its standard input.
-func (a *app) testEngineCmd() *cobra.Command {
-	return &cobra.Command{
-		Use:    "test-engine",
-		Short:  "Serve the engine of workflows to the unit tests of a Python program",
-		Hidden: true,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return testkit.Serve(cmd.Context(), openTestCache, a.stdin, a.stdout)
-		},
-	}
-}
-
-// openTestCache is a [testkit.OpenCache]. Package flowtest has the same function, so change both.
-func openTestCache() (testkit.LoneCache, error) {
+// OpenTestCache is a [testkit.OpenCache]. Package flowtest has the same function, so change both.
+func OpenTestCache() (testkit.LoneCache, error) {
 	began := time.Now()
 	c, err := cache.Open(cache.Config{
 		Cluster:     "test",

@@ -1,6 +1,6 @@
 //go:build unix
 
-package adminclient
+package flowclient
 
 import (
 	"bufio"
@@ -28,7 +28,7 @@ type instanceEnd struct {
 }
 
 // newFlowPair returns a client, and a channel with each stream that it opens.
-func newFlowPair(t *testing.T) (*FlowClient, <-chan instanceEnd) {
+func newFlowPair(t *testing.T) (*Client, <-chan instanceEnd) {
 	dir, err := os.MkdirTemp("", "flow") //nolint:usetesting // The path of t.TempDir can be too long for a socket.
 	if err != nil {
 		t.Fatal(err)
@@ -53,7 +53,7 @@ func newFlowPair(t *testing.T) (*FlowClient, <-chan instanceEnd) {
 	})}
 	go func() { _ = server.Serve(listener) }()
 	t.Cleanup(func() { server.Close() })
-	return NewFlowClient(path), streams
+	return New(path), streams
 }
 
 // want fails unless the next line has the given beginning. It returns the line.
@@ -94,7 +94,7 @@ func TestFlowCallsShareAStreamAndEndInAnyOrder(t *testing.T) {
 	instance.answer("2\tproblem\t" + `{"kind":"busy"}`)
 	instance.want("3\tstart\t")
 	instance.answer("3\tproblem\t" + `{"kind":"differs"}`)
-	if err := <-started; admin.KindOf(err) != flowapi.KindDiffers {
+	if err := <-started; admin.KindOf(err) != admin.KindDiffers {
 		t.Errorf("Start has returned %v, want the problem of its second try", err)
 	}
 
