@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
@@ -23,6 +24,7 @@ var (
 		"save the file in that encoding, or as UTF-8 with a byte order mark")
 	errIsUTF8 = errors.New("is UTF-8, but folder.Format.Encoding declares another encoding; save the file with a " +
 		"byte order mark, or give its sender a Pattern and a Format of its own")
+	errIsMixed = errors.New("is UTF-8, but other rows are not; save the whole file in one encoding")
 )
 
 // fileText is the content of a file as UTF-8, with "\n" for each line end.
@@ -31,6 +33,8 @@ type fileText struct {
 	declared declaredDecoder
 	// source is the file under a declared encoding other than UTF-8, and otherwise nil.
 	source *judgedFile
+	// oneByte encodes into the declared encoding if that has one byte for each character, and is otherwise nil.
+	oneByte *encoding.Encoder
 }
 
 // declaredDecoder decodes the files that have no byte order mark.
@@ -53,6 +57,9 @@ func newFileText(r io.Reader, declared encoding.Encoding) *fileText {
 		t.source = &judgedFile{rest: r}
 		r = t.source
 	}
+	if _, isOneByte := declared.(*charmap.Charmap); isOneByte {
+		t.oneByte = declared.NewEncoder()
+	}
 
 	decoded := transform.NewReader(r, unicode.BOMOverride(&t.declared))
 	t.Reader = bufio.NewReader(transform.NewReader(decoded, lineEnds{}))
@@ -73,9 +80,23 @@ func (t *fileText) checkEncoding(lines []byte) error {
 		return errIsUTF8
 	case bytes.Contains(lines, []byte(string(utf8.RuneError))): // A decoder writes this for the bytes that it lacks.
 		return errNotDeclared
+	case t.oneByte != nil && t.wasUTF8(lines):
+		return errIsMixed
 	default:
 		return nil
 	}
+}
+
+// wasUTF8 reports whether the bytes behind some lines are UTF-8 for characters that the declared encoding has too.
+// Bytes that are valid UTF-8 by chance, such as those of "SPÓŁKA" in Windows-1250, mostly yield another script.
+func (t *fileText) wasUTF8(lines []byte) bool {
+	original, err := t.oneByte.Bytes(lines)
+	if err != nil || !utf8.Valid(original) || isASCII(original) {
+		return false
+	}
+
+	_, err = t.oneByte.Bytes(original)
+	return err == nil
 }
 
 func isASCII(text []byte) bool { return !bytes.ContainsFunc(text, isBeyondASCII) }

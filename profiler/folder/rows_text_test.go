@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/japanese"
+	"golang.org/x/text/encoding/simplifiedchinese"
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -60,6 +61,30 @@ func TestWholeFileDecidesWhetherItIsUTF8(t *testing.T) {
 		{"a cut character", head + "ż,4\n" + blankLines(sampleSize-6) + "ż,5\n", []string{
 			"line 2: " + isUTF8, fmt.Sprintf("line %d: %s", sampleSize-3, isUTF8),
 		}},
+	})
+}
+
+func TestRowInUTF8AmongDeclaredOnesIsRejected(t *testing.T) {
+	const (
+		head    = "item,price\ncaf\xe9,1\n"
+		first   = "café|1"
+		isMixed = "line 3: the row is UTF-8, but other rows are not"
+	)
+	checkRowsCases(t, Format{Encoding: charmap.Windows1252}, []rowsCase{
+		{"a letter", head + "Zoë,4\nZo\xeb,5\n", []string{first, isMixed, "Zoë|5"}},
+		{"a sign of three bytes", head + "cup,4 €\n", []string{first, isMixed}},
+		{"several lines", head + "\"cup\nfor Zoë\",4\n", []string{first, isMixed}},
+		{"a byte order mark", "\ufeffitem,price\nZoÃ«,4\n", []string{"ZoÃ«|4"}},
+	})
+	checkRowsCases(t, Format{Encoding: charmap.Windows1250}, []rowsCase{
+		{"Polish", head + "Gdańsk,4\n", []string{first, isMixed}},
+		{"a byte that the encoding lacks", head + "Łódź,4\n", []string{first, "line 3: the row is not in the encoding"}},
+		{"UTF-8 by chance", head + "SP\xd3\xa3KA,4\nCZ\xca\x8cCI,5\n", []string{first, "SPÓŁKA|4", "CZĘŚCI|5"}},
+	})
+
+	// In an encoding of several bytes, many characters are the UTF-8 of another one that it has.
+	checkRowsCases(t, Format{Encoding: simplifiedchinese.GBK}, []rowsCase{
+		{"GBK", "item,price\n\xb2\xe8,1\n\xc3\xa9,4\n", []string{"茶|1", "茅|4"}},
 	})
 }
 
