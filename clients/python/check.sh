@@ -16,7 +16,7 @@ go -C "$root" build -o "$work/venv/bin/interlok-ha" ./cmd/interlok-ha # interlok
 unset PYTHONDONTWRITEBYTECODE
 export MYPY_CACHE_DIR=$work/mypy
 tools=(ruff==0.17.9 mypy==2.5.0 flask==3.1.3 gevent==26.9.0)
-tools+=("sqlalchemy[asyncio]==2.1.11" sqlmodel==0.0.70 flask-sqlalchemy==3.1.1 aiosqlite==0.22.1)
+tools+=("sqlalchemy[asyncio]==2.1.11" sqlmodel==0.0.70 flask-sqlalchemy==3.1.1 aiosqlite==0.22.1 asyncpg==0.32.0)
 [[ " $* " != *" -full "* ]] || export PROGRAMS=300 GENERATIONS=10000
 pip install -q --no-compile "${tools[@]}" -r "$root/examples/fastapi/requirements.txt" \
 	-r "$root/examples/django/requirements.txt"

@@ -1,4 +1,4 @@
-"""Steps that use SQLAlchemy, with SQLite. test/web adds PostgreSQL, a crash and a handover."""
+"""Steps that use SQLAlchemy, with SQLite. test_sqlalchemy_locks.py adds PostgreSQL, and test/web a crash."""
 
 import contextlib
 import copy
@@ -85,6 +85,12 @@ class WithDatabase(unittest.TestCase):
         self.session.close()
 
 
+def begin(db: Any) -> None:
+    """Open a transaction. sqlite3 opens none before WITH or SAVEPOINT, and so would commit their writes at once."""
+    connection = db.connection() if isinstance(db, Session) else db
+    connection.exec_driver_sql("BEGIN")
+
+
 class WithSteps(WithDatabase):
     def refused(self, target):
         """Run a step or a function with steps, and return the name of the step for which it is given up, or ""."""
@@ -112,8 +118,8 @@ class UncommittedWrites(WithSteps):
             "change": lambda: setattr(s.get(Order, 1), "city", "Oslo"),
             "delete": lambda: s.delete(s.get(Line, 2)),
             "sql": lambda: s.connection().execute(text("/* why */ update line set order_id = 2")).close(),
-            "with": lambda: s.exec(text("WITH x AS (SELECT 1) DELETE FROM line")).close(),
-            "savepoint": lambda: self.write_in_savepoint("commit"),
+            "with": lambda: (begin(s), s.exec(text("WITH x AS (SELECT 1) DELETE FROM line")).close()),
+            "savepoint": lambda: (begin(s), self.write_in_savepoint("commit")),
         }.items():
             with self.subTest(name):
                 self.assertEqual(self.refused(ha.step(write, name=name)), name)
@@ -125,6 +131,7 @@ class UncommittedWrites(WithSteps):
             "read": lambda: s.get(Order, 1).city,
             "same value": lambda: setattr(s.get(Order, 1), "city", "Rome"),
             "commit": lambda: (s.add(Order()), s.commit(), s.get(Order, 1).city),
+            "driver's commit": lambda: (s.add(Order()), s.flush(), s.connection().connection.commit()),
             "rollback": lambda: (s.add(Order()), s.flush(), s.rollback()),
             "savepoint": lambda: self.write_in_savepoint("rollback"),
             "autocommit": lambda: (at_once.add(Order()), at_once.flush()),
@@ -279,13 +286,15 @@ class WritesOnAConnection(WithSteps):
                 self.db.rollback()
 
     def test_released_savepoint_is_no_commit(self):
-        self.assertEqual(self.refused(ha.step(lambda: self.write_in_savepoint("commit"), name="book")), "book")
+        step = ha.step(lambda: (begin(self.db), self.write_in_savepoint("commit")), name="book")
+        self.assertEqual(self.refused(step), "book")
 
     def test_step_without_uncommitted_writes_is_recorded(self):
         at_once = self.stack.enter_context(self.engine.connect().execution_options(isolation_level="AUTOCOMMIT"))
         for name, work in {
             "read": self.orders,
             "commit": lambda: (self.write(), self.db.commit(), self.orders()),
+            "driver's commit": lambda: (self.write(), self.db.connection.commit(), self.orders()),
             "commit as text": lambda: (self.write(), self.db.execute(text("COMMIT")).close()),
             "rollback": lambda: (self.write(), self.db.rollback()),
             "savepoint": lambda: self.write_in_savepoint("rollback"),

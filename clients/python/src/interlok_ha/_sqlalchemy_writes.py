@@ -12,11 +12,12 @@ import re
 import sys
 import threading
 import weakref
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from typing import Any
 
 from ._attempt import Attempt, current, enclosing
 from ._errors import Suspended
+from ._sqlalchemy_locks import Locks, write_locks
 
 _UNCOMMITTED = (
     "has ended with uncommitted writes in a session or a connection of SQLAlchemy. A crash can lose them after the "
@@ -42,9 +43,12 @@ class _Try:
     """What one try of a step does in sessions and connections."""
 
     def __init__(self) -> None:
+        self.mark = object()  # it stands for the try where a reference would keep the try's connections alive
         self.completed = False
         self.is_surrounded = False  # whether a manager of around_steps surrounds it
-        self.written = weakref.WeakSet[Any]()  # the transactions and savepoints in which it has sent a write
+        # For each connection, the transactions and savepoints of sessions in which the try has sent a write.
+        self.written = weakref.WeakKeyDictionary[Any, weakref.WeakSet[Any]]()
+        self.locks_before = weakref.WeakKeyDictionary[Any, Locks | None]()  # for each connection that it has used
         self.words = collections.Counter[str]()  # its adds and writes, by each word that may name their table
         self.new = weakref.WeakKeyDictionary[Any, int]()  # the states of its new rows, each with its share of those
         self.refused = set[Any]()  # the sessions in which it has left writes for which its run is given up
@@ -59,6 +63,19 @@ class _Try:
         if transaction not in self.levels:
             self.levels = {t: levels for t, levels in self.levels.copy().items() if t.is_active}
         return self.levels.setdefault(transaction, [False])
+
+    def correct_by_locks(self) -> None:
+        """Correct what was read from the SQL. That still decides if the caller had already taken all the locks."""
+        for connection, before in self.locks_before.copy().items():
+            if _last_user.get(connection) is not self.mark:  # the locks may be those of another branch
+                continue
+
+            held = write_locks(connection)
+            if held == set():
+                self.levels.pop(connection.get_transaction(), None)
+                self.written.pop(connection, None)
+            elif held and before is not None and held - before:
+                self.levels[connection.get_transaction() or connection.begin()] = [True]
 
     def uncommitted(self) -> list[Any]:
         """Return the open transactions of connections in which the try has written, except for that of a test."""
@@ -81,28 +98,17 @@ class _Try:
             with contextlib.suppress(Exception):  # A connection that has failed commits nothing either.
                 session.rollback()
         for transaction in self.refused_transactions:
-            _roll_back(transaction)
-
-    async def roll_back_async(self) -> None:
-        """Do the same as roll_back, also for the sessions of asyncio."""
-        extension = sys.modules.get("sqlalchemy.ext.asyncio")
-        for session in self.refused:
             with contextlib.suppress(Exception):
-                if proxy := extension and extension.async_session(session):
-                    await proxy.rollback()
-                else:
-                    session.rollback()
-        for transaction in self.refused_transactions:
-            if transaction.connection.dialect.is_async:
-                await sys.modules["sqlalchemy.util"].greenlet_spawn(_roll_back, transaction)
-            else:
-                _roll_back(transaction)
+                if transaction.is_active:  # otherwise its session has ended it
+                    transaction.rollback()
 
-
-def _roll_back(transaction: Any) -> None:
-    with contextlib.suppress(Exception):
-        if transaction.is_active:  # otherwise its session has ended it
-            transaction.rollback()
+    async def call_async(self, method: Callable[[], None]) -> None:
+        """Call a method that uses the try's connections. A driver for asyncio needs SQLAlchemy's greenlet for that."""
+        may_be_async = "sqlalchemy.ext.asyncio" in sys.modules and "greenlet" in sys.modules
+        if may_be_async and (self.locks_before or self.refused):
+            await sys.modules["sqlalchemy.util"].greenlet_spawn(method)
+        else:
+            method()
 
 
 _try = contextvars.ContextVar[_Try | None]("interlok_ha.try", default=None)
@@ -110,6 +116,7 @@ _try = contextvars.ContextVar[_Try | None]("interlok_ha.try", default=None)
 # a step changes a row which was loaded earlier.
 _in_use = weakref.WeakKeyDictionary[Attempt, weakref.WeakKeyDictionary[Any, _Try | None]]()
 _session_of = weakref.WeakKeyDictionary[Any, weakref.ref[Any]]()  # by connection
+_last_user = weakref.WeakKeyDictionary[Any, object]()  # by connection, the mark of the try that has used it last
 _begun_by_run = weakref.WeakSet[Any]()  # the connections whose latest transaction a run has begun
 _in_test = threading.Event()  # it is set while the test kit stands in for an instance
 # The first call of listen() that finds the engine or the ORM acquires its lock for good.
@@ -128,6 +135,7 @@ def listen() -> bool:
         on(engines.Engine, "savepoint", _note_savepoint)
         on(engines.Engine, "release_savepoint", _note_release)
         on(engines.Engine, "rollback_savepoint", _note_undo)
+        on(engines.Engine, "before_cursor_execute", _note_locks)
         on(engines.Engine, "after_cursor_execute", _note_statement)
 
     session = getattr(sys.modules.get("sqlalchemy.orm"), "Session", None)
@@ -154,7 +162,15 @@ def sparing_test() -> Iterator[None]:
         _in_test.clear()
 
 
+def _note_locks(connection: Any, *_: object) -> None:
+    it = _try.get()
+    if it and _last_user.get(connection) is not it.mark:
+        it.locks_before[connection] = write_locks(connection)
+    _last_user[connection] = it and it.mark
+
+
 def _note_begin(connection: Any) -> None:
+    _note_locks(connection)
     if current.get():
         _begun_by_run.add(connection)
     else:
@@ -209,6 +225,10 @@ def _note_connection(session: Any, _: object, connection: Any) -> None:
     _session_of[connection] = weakref.ref(session)
 
 
+def _session(connection: Any) -> Any:
+    return reference() if (reference := _session_of.get(connection)) else None
+
+
 def _note_statement(connection: Any, _: object, statement: str, values: object, context: Any, many: bool) -> None:
     if not (it := _try.get()):
         return
@@ -223,12 +243,12 @@ def _note_statement(connection: Any, _: object, statement: str, values: object, 
     elif _COMMIT.match(statement):  # SQLAlchemy does not notice that the transaction has ended
         it.levels_of(connection)[:] = [False]
 
-    if not (reference := _session_of.get(connection)) or (session := reference()) is None:
+    if (session := _session(connection)) is None:
         return
     _note_use(session)
     transaction = session.get_nested_transaction() or session.get_transaction()
     if transaction and awaits_commit:
-        it.written.add(transaction)
+        it.written.setdefault(connection, weakref.WeakSet()).add(transaction)
 
 
 def _commits_at_once(connection: Any) -> bool:
@@ -240,8 +260,10 @@ def _commits_at_once(connection: Any) -> bool:
 
 def _note_commit(session: Any) -> None:
     """Pass the writes of a released savepoint on to the transaction around it."""
-    if (it := _try.get()) and (savepoint := session.get_nested_transaction()) and savepoint in it.written:
-        it.written.add(savepoint.parent)
+    if (it := _try.get()) and (savepoint := session.get_nested_transaction()):
+        for written in it.written.values():
+            if savepoint in written:
+                written.add(savepoint.parent)
 
 
 def _note_end(session: Any, transaction: Any) -> None:
@@ -274,7 +296,10 @@ def watching(slot: str) -> Iterator[_Try]:
     it = _Try()
     try:
         with _checking(slot, it):
-            yield it
+            try:
+                yield it
+            finally:
+                it.correct_by_locks()
     finally:
         it.roll_back()
 
@@ -285,9 +310,12 @@ async def watching_async(slot: str) -> AsyncIterator[_Try]:
     it = _Try()
     try:
         with _checking(slot, it):
-            yield it
+            try:
+                yield it
+            finally:
+                await it.call_async(it.correct_by_locks)
     finally:
-        await it.roll_back_async()
+        await it.call_async(it.roll_back)
 
 
 @contextlib.contextmanager
@@ -305,8 +333,9 @@ def _checking(slot: str, it: _Try) -> Iterator[None]:
 
     def check(how: str) -> None:
         it.refused = {session for row, session in it.unflushed().items() if row not in before}
-        it.refused.update(t.session for t in it.written.copy() if t.is_active)
+        it.refused.update(t.session for written in it.written.copy().values() for t in written.copy() if t.is_active)
         it.refused_transactions = it.uncommitted()
+        it.refused.update(filter(None, (_session(t.connection) for t in it.refused_transactions)))
         if it.refused or it.refused_transactions:
             attempt.give_up(f"the step {slot}{how} {_UNCOMMITTED}")
 
