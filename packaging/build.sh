@@ -36,6 +36,7 @@ fi
 sed -e 's#^Description=.*#Description=interlok-ha: runs a service on one of several machines#' \
 	-e '/^AssertFileIsExecutable=/d' \
 	-e 's#^ExecStart=.*#EnvironmentFile=-/etc/default/interlok-ha\nExecStart=/usr/bin/interlok-ha run /etc/interlok-ha/bootstrap.properties $ARGS#' \
+	-e 's#/usr/local\(/bin/interlok-ha config show .*\)#/usr\1 $ARGS#' \
 	-e 's#^User=.*#User=interlok-ha#' docs/interlok-ha.service >"dist/$name/interlok-ha.service"
 sed -f packaging/template.sed "dist/$name/interlok-ha.service" >"dist/$name/interlok-ha@.service"
 (

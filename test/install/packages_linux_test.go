@@ -72,6 +72,8 @@ func TestPackages(t *testing.T) {
 	for _, line := range []string{
 		"ExecStart=/usr/bin/interlok-ha run /etc/interlok-ha/%i/bootstrap.properties $ARGS", "EnvironmentFile=-/etc/default/interlok-ha-%i",
 		"StateDirectory=interlok-ha/%i", "RuntimeDirectory=interlok-ha/%i", "User=interlok-ha",
+		`ExecReload=/bin/sh -c '"$$@" >/dev/null' sh ` +
+			"/usr/bin/interlok-ha config show /etc/interlok-ha/%i/bootstrap.properties $ARGS",
 	} {
 		if !strings.Contains(template, "\n"+line+"\n") {
 			t.Errorf("the template lacks %s:\n%s", line, template)

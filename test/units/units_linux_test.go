@@ -51,6 +51,7 @@ func newCluster(t testing.TB, n int, settings ...string) *cluster {
 	}
 	// The line of packaging/build.sh that makes the package's unit.
 	unit := lab.Do(t, "../..", "sed", "-e", "/^AssertFileIsExecutable=/d", "-e", "s#^User=.*#User=interlok-ha#", "-e",
+		`s#/usr/local\(/bin/interlok-ha config show .*\)#/usr\1 $ARGS#`, "-e",
 		"s#^ExecStart=.*#EnvironmentFile=-/etc/default/interlok-ha\\nExecStart=/usr/bin/interlok-ha run /etc/interlok-ha/bootstrap.properties $ARGS#", "docs/interlok-ha.service")
 	for _, m := range c.Machines {
 		m.Write("/usr/bin/interlok-ha", string(program))
