@@ -25,7 +25,9 @@ func TestEachSubcommandAcceptsTheFlagThatAimsIt(t *testing.T) {
 			return
 		}
 
-		if cmd.Flag("cluster") != nil && !shell.DependsOnCluster(group) {
+		ofGroup := shell.Interlok(shell.Literal(group))
+		isAimed := billing.Print(ofGroup) != shell.Target{}.Print(ofGroup)
+		if cmd.Flag("cluster") != nil && !isAimed {
 			t.Errorf("%s has the flag --cluster, but is not aimed", cmd.CommandPath())
 		}
 

@@ -120,7 +120,9 @@ func constantText(node ast.Node) string {
 // commandIn returns the beginning of a command in a text that can act on the wrong cluster, or "".
 func commandIn(text string) string {
 	for _, match := range subcommandInText.FindAllStringSubmatch(text, -1) {
-		if shell.DependsOnCluster(match[1]) {
+		// A subcommand that depends on the cluster is printed differently for a second one.
+		command := shell.Interlok(shell.Literal(match[1]))
+		if (shell.Target{Cluster: "second"}).Print(command) != (shell.Target{}).Print(command) {
 			return match[0]
 		}
 	}

@@ -61,9 +61,6 @@ var subcommands = map[string]struct {
 	"witness":     {aim: byFile, isGroup: true},
 }
 
-// DependsOnCluster reports whether a subcommand, or a group of subcommands, acts on one of a machine's clusters.
-func DependsOnCluster(subcommand string) bool { return subcommands[subcommand].aim != notAimed }
-
 // Literal is a constant text of the program. A string variable does not convert to it by itself, so a caller cannot
 // forget to quote one.
 type Literal string

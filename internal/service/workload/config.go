@@ -16,19 +16,19 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/service/vip"
 )
 
-// ErrUnsupported is what Start and NewHealth return on a system other than
+// ErrUnsupported is what Prepare and NewHealth return on a system other than
 // Linux.
 var ErrUnsupported = errors.New("running a COMMAND needs Linux 5.10 or later")
 
 // NotifyTimeout limits the run time of the user's notification command, which runs when the role changes.
 const NotifyTimeout = 10 * time.Second
 
-// Config says which COMMAND to run and how. [Start] reads the Config and does not change it.
+// Config says which COMMAND to run and how. [Prepare] reads the Config and does not change it.
 type Config struct {
 	// Command is the program and its arguments. No shell interprets them. A program without a slash is
 	// looked up in PATH; a relative path starts at Dir.
 	Command []string
-	// Env is the environment of COMMAND, to which Start adds the variables of the current term (see
+	// Env is the environment of COMMAND, to which the keeper adds the variables of the current term (see
 	// [Reign]). COMMAND inherits no others.
 	Env []string
 	// Dir is COMMAND's working directory. Empty means the working directory of this process.

@@ -1,6 +1,6 @@
 // Package workload runs the user's COMMAND, and only while this instance may work.
 //
-// Start with [Start]. The node (this process) does not run COMMAND itself, but starts a keeper: a small
+// Start with [Prepare]. The node (this process) does not run COMMAND itself, but starts a keeper: a small
 // helper process of the same binary, whose whole code is keeperMain. Over a socket the node sends the
 // keeper the time until which COMMAND may work ([Process.Feed]). The keeper kills COMMAND and all its
 // descendants when that time passes, when the socket closes because the node died, when the node orders
@@ -89,6 +89,6 @@
 // started, such as a health command, were never allowed to work, so the keeper does not wait for them.
 // Whoever may read the memory of node or keeper can read the secret.
 //
-// All of this works on Linux 5.10 or later. On other systems the package compiles, but [Start] and
+// All of this works on Linux 5.10 or later. On other systems the package compiles, but [Prepare] and
 // [NewHealth] return ErrUnsupported.
 package workload

@@ -73,7 +73,7 @@ func testNode(how string) {
 	if how == "feed" {
 		ahead = time.Second
 	}
-	p, err := Start(Config{
+	p, err := startNow(Config{
 		Command: []string{"/proc/self/exe", "test-tree"}, Env: os.Environ(), Stdout: os.Stdout, Stderr: os.Stderr,
 	}, Reign{Epoch: 1}, boottime.Now()+ahead)
 	if err != nil {
@@ -234,7 +234,7 @@ func begin(t *testing.T, cfg Config, until time.Duration) *Process {
 	if cfg.Stderr == nil {
 		cfg.Stderr = os.Stderr
 	}
-	p, err := Start(cfg, Reign{Epoch: 5, ID: [16]byte{1, 2, 3}}, until)
+	p, err := startNow(cfg, Reign{Epoch: 5, ID: [16]byte{1, 2, 3}}, until)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -274,4 +274,13 @@ func line(t *testing.T, r *os.File) string {
 		t.Fatalf("read the command's output: %v", err)
 	}
 	return strings.TrimSuffix(text, "\n")
+}
+
+// startNow runs COMMAND at once, until the deadline.
+func startNow(cfg Config, term Reign, deadline time.Duration) (*Process, error) {
+	p, err := Prepare(cfg, term)
+	if err == nil {
+		p.Begin(term.Epoch, deadline) // If the keeper is unreachable, the result of p says so.
+	}
+	return p, err
 }

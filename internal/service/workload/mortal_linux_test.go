@@ -76,18 +76,18 @@ func testMortal(how, lock string) {
 		fail(system.Freeze(vain.keeper.Pid))
 		vain.Kill()
 		fmt.Println("pid", vain.keeper.Pid)
-		p, err = Start(cfg, reign, boottime.Now()+time.Hour)
+		p, err = startNow(cfg, reign, boottime.Now()+time.Hour)
 		fail(err)
 		<-p.Started()
 		fail(system.Freeze(p.keeper.Pid))
 		fail(unix.Kill(os.Getpid(), unix.SIGKILL))
 	case "early": // perhaps the keeper has not come to COMMAND
 		cfg.Command = []string{"/proc/self/exe", "test-tree"}
-		p, err = Start(cfg, reign, boottime.Now()+time.Hour)
+		p, err = startNow(cfg, reign, boottime.Now()+time.Hour)
 		fail(err)
 	default:
 		cfg.Command = []string{"/proc/self/exe", "test-tree"}
-		p, err = Start(cfg, reign, boottime.Now()+time.Hour)
+		p, err = startNow(cfg, reign, boottime.Now()+time.Hour)
 		fail(err)
 		<-p.Started()
 	}

@@ -13,7 +13,7 @@ import (
 // workload is dead, but a keeper can verify that only for its own Process.
 type Obituary struct {
 	// Listener is a duplicate descriptor of the instance's listening TCP socket. The keeper answers peers on
-	// it after the instance has died. The caller closes Listener after [Start] has returned.
+	// it after the instance has died. The caller closes Listener after [Prepare] has returned.
 	Listener *os.File
 	// Instance is the id of this instance. The keeper reveals Secret to the peers as proof that this instance
 	// has died.

@@ -47,33 +47,23 @@ type Process struct {
 	asked Cause
 }
 
-// Start runs COMMAND under a keeper, a helper process that kills COMMAND at the given deadline. The deadline
-// is a CLOCK_BOOTTIME time (see internal/host/boottime), and [Process.Feed] extends it.
+// Prepare starts a keeper, the helper process that runs COMMAND after [Process.Begin]. It can be called before this
+// instance becomes master, so that Begin is fast. If [Config.Standby] is set, COMMAND itself also starts now. To
+// discard a prepared Process, call Kill.
 //
-// Start returns as soon as the keeper runs. It fails if the program is missing or not executable. Later
-// errors are reported in the [Result], once [Process.Done] is closed.
-func Start(cfg Config, term Reign, deadline time.Duration) (*Process, error) {
-	return start(cfg, term, func(p *Process) { p.Feed(term.Epoch, deadline) })
-}
-
-// Prepare starts the keeper (the helper process that runs COMMAND) in advance, so that [Process.Begin] is
-// fast once this instance becomes master. If [Config.Standby] is set, COMMAND itself also starts now. To
-// discard a prepared Process, call Kill. Prepare returns the same errors as Start.
+// Prepare returns as soon as the keeper runs. It fails if the program is missing or not executable. Later errors are
+// reported in the [Result], once [Process.Done] is closed.
 func Prepare(cfg Config, term Reign) (*Process, error) {
-	return start(cfg, term, func(p *Process) { p.waiting.Store(true) })
-}
-
-func start(cfg Config, term Reign, beforeStart func(*Process)) (*Process, error) {
 	path, err := cfg.resolve()
 	if err != nil {
 		return nil, err
 	}
-	return launch(cfg, term, path, beforeStart)
+	return launch(cfg, term, path, func(p *Process) { p.waiting.Store(true) })
 }
 
 // Begin starts COMMAND after [Prepare]. COMMAND may run until the given deadline, a CLOCK_BOOTTIME time.
-// Begin returns false if the Process was prepared for another epoch or its keeper process is unreachable; use
-// [Start] in that case.
+// Begin returns false if the Process was prepared for another epoch or its keeper process is unreachable;
+// prepare another one in that case.
 func (p *Process) Begin(epoch uint64, deadline time.Duration) bool {
 	p.lastEcho.Store(int64(boottime.Now()))
 	if p.term.Epoch > 0 && epoch != p.term.Epoch {

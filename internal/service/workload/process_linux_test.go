@@ -148,7 +148,7 @@ func TestStartErrors(t *testing.T) {
 		{"no program", Config{Command: []string{noProgram}}, "neither a program", 126, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			p, err := Start(tt.cfg, Reign{}, hour())
+			p, err := startNow(tt.cfg, Reign{}, hour())
 			if tt.later {
 				if err != nil {
 					t.Fatalf("Start: %v, want a result", err)
@@ -185,7 +185,7 @@ func TestCommandSees(t *testing.T) {
 	dir := t.TempDir()
 	words := []string{"$(touch bad)", "a\nb", "`id`", "", "*", "; exit 1"}
 	script := `echo "$PWD|$#|$1|$2|$5"; for i in 0 1 2 3 4 5 6 7 8 9; do [ -e /proc/$$/fd/$i ] && printf '%s ' $i; done; echo; env -u PWD; grep -E '^(SigIgn|NoNewPrivs)' /proc/$$/status`
-	p, err := Start(Config{
+	p, err := startNow(Config{
 		Command: append([]string{"/bin/sh", "-c", script, "sh"}, words...),
 		Env:     []string{"PATH=/bin:/usr/bin", "A=b", "INTERLOK_HA_TOKEN=stale", "INTERLOK_HA_SOCKET=stale"},
 		Dir:     dir, Stdout: w, Stderr: os.Stderr, HoldFiles: []*os.File{held}, Obituary: obituary,

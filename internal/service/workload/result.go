@@ -40,7 +40,7 @@ type Result struct {
 	TimedOut bool
 }
 
-// FailedStart converts an error of [Start] to a Result. The exit code is the one that shells use: 127 if the
+// FailedStart converts an error of [Prepare] to a Result. The exit code is the one that shells use: 127 if the
 // program does not exist, 126 if it cannot be run.
 func FailedStart(err error) Result {
 	code := 126

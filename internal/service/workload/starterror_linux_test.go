@@ -19,7 +19,7 @@ func TestEveryKindOfProgramNamesWhatIsWrongWithItsScript(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		service, err := Start(Config{Command: command}, Reign{}, hour())
+		service, err := startNow(Config{Command: command}, Reign{}, hour())
 		if err != nil {
 			t.Fatal(err)
 		}
