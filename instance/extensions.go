@@ -2,19 +2,23 @@ package instance
 
 import (
 	"context"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
-	"github.com/interlok-ha/interlok-ha/instance/internal/work"
+	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 )
 
 // This file has the interfaces through which the instance calls the extensions for its service.
 
 // floatingAddresses are the IP addresses that only the master has. The file addresses.go supplies them.
 type floatingAddresses interface {
-	work.Floating
 	// Hold adds the addresses in the background, and keeps them until Release removes them.
 	Hold()
 	Release()
+	// Wait returns when the addresses have been set, or could not be set.
+	Wait()
+	// Unfit returns a sentence about the interfaces that cannot serve their addresses, or "".
+	Unfit() string
 	// Watch probes who answers for the addresses, until ctx ends.
 	Watch(ctx context.Context) error
 	// checks returns the checks of a snapshot of those probes.
@@ -30,3 +34,32 @@ func (noAddresses) Hold()                          {}
 func (noAddresses) Release()                       {}
 func (noAddresses) Watch(context.Context) error    { return nil }
 func (noAddresses) checks() diagnose.AddressChecks { return nil }
+
+// serviceUnits are the systemd units of the service, and the jobs of their timers. The file units.go supplies them.
+// Package work starts and stops them.
+type serviceUnits interface {
+	timerJobs
+	// Removed returns the listed units that this instance no longer runs.
+	Removed() []string
+	// Acknowledge clears the reports of past events.
+	Acknowledge() error
+	// AddToReport adds what the peers have to know about the jobs, and MergeReport stores what a peer has added.
+	AddToReport(*peerinfo.Report)
+	MergeReport(peerinfo.Report)
+	// checks returns the checks of a snapshot of the units.
+	checks() diagnose.UnitChecks
+}
+
+// timerJobs lets a planned stop wait for the jobs of timers, while the service works on.
+type timerJobs interface {
+	// HoldStop notifies the election once the jobs have ended. CallOffStop undoes that, and reports whether a job ran.
+	HoldStop()
+	CallOffStop() (hadAwaitedJobs bool)
+	// DelayStop reports whether a planned stop that begins now has to wait for a job. AwaitedJobs names those jobs.
+	DelayStop() bool
+	AwaitedJobs() []string
+	// WatchStop returns a function that reports whether such a stop applies to a process already, and since when.
+	WatchStop(pid int) func() (since time.Time, applies bool)
+	// NoteRefusal records that a stop has refused a delivery of a process, which may belong to a job.
+	NoteRefusal(pid int)
+}

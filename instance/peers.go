@@ -91,13 +91,10 @@ func (n *Node) askWorksFor(ctx context.Context, master election.PeerView) (_ tim
 // newPeerReports returns the part that requests the peers' settings, and the runs of their jobs.
 func (n *Node) newPeerReports() *compare.Peers {
 	return compare.NewPeers(compare.Config{
-		View: n.electionView,
-		Ask:  n.askPeers,
-		Own:  func() peerinfo.Report { return n.ownReport(n.keyring.LastEdits()) },
-		Received: func(r peerinfo.Report) {
-			n.jobs.MergeRuns(r.Jobs)
-			n.jobs.MergeManualStop(r.ManualStop)
-		},
+		View:     n.electionView,
+		Ask:      n.askPeers,
+		Own:      func() peerinfo.Report { return n.ownReport(n.keyring.LastEdits()) },
+		Received: func(r peerinfo.Report) { n.units.MergeReport(r) },
 	})
 }
 
@@ -105,8 +102,7 @@ func (n *Node) newPeerReports() *compare.Peers {
 func (n *Node) ownReport(edits keyring.Edits) peerinfo.Report {
 	r := n.keyring.Snapshot().Report
 	r.Files = edits.Files
-	r.Jobs = n.jobs.OwnRuns()
-	r.ManualStop = n.jobs.ManualStop()
+	n.units.AddToReport(&r)
 	r.FailedStart = n.ownFailedStart()
 	r.Levels = release.Own()
 	return r

@@ -15,7 +15,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/host/userdir"
-	"github.com/interlok-ha/interlok-ha/internal/service/units"
 	"github.com/interlok-ha/interlok-ha/internal/service/workload"
 	"github.com/interlok-ha/interlok-ha/internal/setting"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -77,7 +76,7 @@ type Config struct {
 	// processes are killed together with Command. Only the program interlok-ha sets it.
 	Cgroup workload.Cgroup
 	// Units runs units of systemd while Command runs. Only the program interlok-ha sets it.
-	Units units.Driver
+	Units unitDriver
 	// Rehearse lets each handler begin again after its effects, as in a takeover. That is not for production, so only
 	// the subcommand dev sets it.
 	Rehearse bool

@@ -20,8 +20,8 @@ func (f *Facts) possibleCauses() []admin.Finding {
 		causes := []admin.Finding{
 			key(admin.ProblemFence, ""), key(admin.ProblemFence, "slow"), key(admin.ProblemInterface, "address"),
 		}
-		for _, p := range f.UnitProblems {
-			causes = append(causes, key(admin.ProblemUnit, p.Text))
+		for _, failure := range f.unitFailures() {
+			causes = append(causes, key(admin.ProblemUnit, failure))
 		}
 		return append(causes,
 			key(admin.ProblemStandby, "missing"), key(admin.ProblemFlapping, "service"),

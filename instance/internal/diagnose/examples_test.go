@@ -12,6 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
+	"github.com/interlok-ha/interlok-ha/instance/internal/unitwork"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/election/announce"
 	"github.com/interlok-ha/interlok-ha/internal/host/statedir"
@@ -89,15 +90,24 @@ func withEdits(f *Facts) {
 	}
 }
 
+// unitsOf returns the facts of the instance's units.
+func unitsOf(f *Facts) *unitwork.Facts {
+	if f.Units == nil {
+		f.Units = &unitwork.Facts{Settings: f.Settings, Install: &f.Install}
+	}
+	return f.Units.(*unitwork.Facts)
+}
+
 func withUnitAdvice(f *Facts) {
 	const job = "dump.service"
 	add := func(kind units.AdviceKind, unit, toStart, fact string) {
-		f.UnitAdvice = append(f.UnitAdvice, units.Advice{Kind: kind, Unit: unit, Job: toStart, Fact: fact})
+		u := unitsOf(f)
+		u.UnitAdvice = append(u.UnitAdvice, units.Advice{Kind: kind, Unit: unit, Job: toStart, Fact: fact})
 	}
 
 	f.Settings.Units = []string{"nginx.service", "dump.timer"}
-	f.UnitProblems = units.ProblemsOf("the units wait for their restart (exit status 1)")
-	f.CutJobs = []string{`dump@a\x2db.service`}
+	unitsOf(f).UnitProblems = units.ProblemsOf("the units wait for their restart (exit status 1)")
+	unitsOf(f).CutJobs = []string{`dump@a\x2db.service`}
 
 	add(units.JobFailed, job, job, "the job dump.service failed at 2030-01-01 03:00:00 UTC")
 	add(units.JobSkipped, job, job, "the job dump.service was due at 2030-01-01 03:00:00 UTC, "+
@@ -181,9 +191,9 @@ func fillIn(f *Facts) {
 	if len(f.SetAside) > 0 {
 		f.SetAside = []string{f.Settings.StateDir + "/cache.aside"}
 	}
-	if units.HasProblem(f.UnitProblems, "x") {
+	if units.HasProblem(unitsOf(f).UnitProblems, "x") {
 		f.Settings.Units = []string{"nginx.service"}
-		f.UnitProblems = units.ProblemsOf("nginx.service does not stop: see journalctl -u nginx.service")
+		unitsOf(f).UnitProblems = units.ProblemsOf("nginx.service does not stop: see journalctl -u nginx.service")
 	}
 
 	for field, text := range map[*string]string{
@@ -230,5 +240,5 @@ func TestFindings(t *testing.T) {
 	}
 
 	slices.SortStableFunc(all, func(a, b admin.Finding) int { return cmp.Compare(a.Code, b.Code) })
-	examples.Record(t, "cluster", all, "../addresses")
+	examples.Record(t, "cluster", all, "../addresses", "../unitwork")
 }

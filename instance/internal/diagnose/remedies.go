@@ -38,7 +38,7 @@ func (f *Facts) logCommand() shell.Command {
 	if f.Target.File != "" { // The pattern would mix in the logs of the machine's other clusters.
 		command = shell.ServiceLog("-n 50 -u")
 	}
-	return withUnits(command, f.realUnits())
+	return finding.WithUnits(command, f.realUnits())
 }
 
 // repairServiceOn advises how to find out why the service fails on the named instance. The instance cannot see which
@@ -67,14 +67,6 @@ func (f *Facts) unlessCopyIsUnreadable(repair finding.Part) finding.Part {
 	return repair
 }
 
-// withUnits adds units to a call of journalctl.
-func withUnits(command shell.Command, units []string) shell.Command {
-	for _, unit := range units {
-		command = command.Then("-u", unit)
-	}
-	return command
-}
-
 // checkAgain follows a repair for which no command can be given.
 func (f *Facts) checkAgain(d *finding.Draft) {
 	d.Remedy("Then check that this report is gone.").Run(f.here(), shell.Interlok("status"))
@@ -100,11 +92,7 @@ func (f *Facts) runDoctor(d *finding.Draft) {
 }
 
 // acknowledge says how to clear the report of a past event.
-func (f *Facts) acknowledge(d *finding.Draft) {
-	d.Remedy("Once you have dealt with it, clear this report.").
-		Risk("That also clears all other reports of past events, so read those first.").
-		Run(f.here(), shell.Interlok("acknowledge"))
-}
+func (f *Facts) acknowledge(d *finding.Draft) { d.With(finding.Acknowledge(f.here())) }
 
 // forceFurthest advises, as the last resort, a forced promotion of the instance that has the most writes.
 func (f *Facts) forceFurthest(d *finding.Draft) {
@@ -153,30 +141,8 @@ func (f *Facts) openCachePort(d *finding.Draft) {
 		Run(f.here(), shell.Interlok("switchover"))
 }
 
-// plain rewords another package's clause for an administrator. It names this instance, because a finding may be read
-// on any machine.
-func (f *Facts) plain(cause string) finding.Phrase {
-	return func() string {
-		return strings.NewReplacer(
-			"this instance", f.here(),
-			"this machine", f.here(),
-			"arrive here", "reach "+f.here(),
-			"missing here", "missing on "+f.here(),
-			"committed entries", "the latest entries",
-			"be committed", "be saved",
-			"stay in flight", "stay unfinished",
-			"ended the term of", "took the master's role from",
-		).Replace(cause)
-	}
-}
-
-// capital begins another package's clause with a capital letter. The clause must not begin with a name.
-func capital(clause string) string {
-	if clause == "" {
-		return ""
-	}
-	return strings.ToUpper(clause[:1]) + clause[1:]
-}
+// plain rewords another package's clause for an administrator; see [finding.Plain].
+func (f *Facts) plain(cause string) finding.Phrase { return finding.Plain(f.here(), cause) }
 
 // quoteAll lists names for a summary, in which a name without quotes could be read as a word of the sentence.
 func quoteAll(names []string) string {

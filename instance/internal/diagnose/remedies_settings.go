@@ -82,7 +82,7 @@ func (f *Facts) rememberLonger(s archive.Status, other string) finding.Part {
 	return func(d *finding.Draft) {
 		switch {
 		case s.Loss.Cause != "" && s.Loss.Cause != archive.NoMemory:
-			d.Remedy("%s", capital(other))
+			d.Remedy("%s", finding.Capital(other))
 		case s.Shortage != nil:
 			d.Remedy("On %s, set %v.", f.plain(s.Shortage.Machines), f.Install.CacheSize(s.Shortage.MaxBytes)).
 				With(f.restartAll)

@@ -67,7 +67,7 @@ func findingsOfSecondCluster(changes ...func(*Facts)) []admin.Finding {
 func TestTheLogCommandHasTheRealNamesOfTheUnits(t *testing.T) {
 	f := well()
 	f.Settings.Units = []string{"bind9.service", "postfix.service"}
-	f.MemberUnits = []string{"named.service", "postfix.service", "postfix@-.service"}
+	unitsOf(f).Members = []string{"named.service", "postfix.service", "postfix@-.service"}
 
 	got := finding.Describe("", "", "").With(f.logOn("a")).Finding(f.Target).Remedies.Items()[0].Command
 	if want := "*' -u named.service -u postfix.service -u postfix@-.service"; !strings.HasSuffix(got, want) {

@@ -41,7 +41,7 @@ func TestStatementsOnTheWork(t *testing.T) {
 	checkStatements(t, []statement{
 		{
 			`The unit "db.service"`,
-			when{func(f *Facts) { f.UnitProblems = units.ProblemsOf("db.service has failed") }},
+			when{func(f *Facts) { unitsOf(f).UnitProblems = units.ProblemsOf("db.service has failed") }},
 			nil,
 		},
 		{
@@ -105,7 +105,7 @@ func TestStatementsOnTheWork(t *testing.T) {
 			unless{
 				pausedFor(NoService),
 				func(f *Facts) { f.View.PauseLeft = 0 },
-				func(f *Facts) { f.UnitProblems = units.ProblemsOf("x") },
+				func(f *Facts) { unitsOf(f).UnitProblems = units.ProblemsOf("x") },
 			},
 		},
 	})

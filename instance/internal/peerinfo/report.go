@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/release"
-	"github.com/interlok-ha/interlok-ha/internal/service/units"
 )
 
 // Report has the settings and keys of an instance. It contains no secret. See PROTOCOL.md §6.12.
@@ -22,13 +21,21 @@ type Report struct {
 	Jobs map[string]time.Time `json:"jobs,omitempty"`
 	// ManualStop is a recent `systemctl stop` of a unit that has ended a term. It is not compared with that of the
 	// peers.
-	ManualStop units.ManualStop `json:"manualStop,omitzero"`
+	ManualStop ManualStop `json:"manualStop,omitzero"`
 	// OtherMasters has the names and addresses of the masters of another cluster whose heartbeats reach the instance.
 	OtherMasters []string `json:"otherMasters,omitempty"`
 	// FailedStart is set until the service has worked on that machine again, or an operator has acknowledged it.
 	FailedStart FailedStart `json:"failedStart,omitzero"`
 	// Levels says with which releases the instance may share a cluster. Its heartbeats have the same.
 	Levels release.Levels `json:"levels,omitzero"`
+}
+
+// ManualStop describes a stop of a unit by an operator or a script, which has ended the term of Instance.
+type ManualStop struct {
+	Unit         string    `json:"unit"`
+	Instance     string    `json:"instance"`
+	Time         time.Time `json:"time"`
+	Acknowledged bool      `json:"acknowledged,omitempty"`
 }
 
 // FailedStart says when and why a master gave up starting its service. The zero value means that none has failed.

@@ -12,7 +12,7 @@ import (
 )
 
 type fakeKeeper struct {
-	process
+	Process
 	started chan struct{}
 	echo    time.Duration
 }
@@ -51,7 +51,7 @@ func TestDeafKeeper(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			w, k := newCommand(alone(s), nil, nil), &fakeKeeper{started: tt.started}
-			p := &run{process: k}
+			p := &run{Process: k}
 			for _, l := range tt.looks {
 				k.echo = l.echo
 				if got := w.keeperHangs(p, l.at); got != l.want {
@@ -67,7 +67,7 @@ func TestCommandThatHasNotStarted(t *testing.T) {
 	s := &config.Settings{}
 	s.Election.Delay, s.Election.Retries = time.Second, 5
 	w, k := newCommand(alone(s), nil, nil), &fakeKeeper{started: make(chan struct{})}
-	p := &run{process: k}
+	p := &run{Process: k}
 	p.mayWork.Store(true)
 	w.activeRun.Store(p)
 	w.setState("running")
@@ -87,9 +87,14 @@ func TestCommandThatHasNotStarted(t *testing.T) {
 	}
 }
 
+// startingUnits are units that have not started yet.
+type startingUnits struct{ noUnits }
+
+func (startingUnits) RefineState(string) string { return "starting" }
+
 func TestUnitsDoNotRunBeforeTheirKeeper(t *testing.T) {
 	w := newCommand(alone(&config.Settings{}), nil, nil)
-	w.units = &unitWork{cfg: w.cfg}
+	w.units = startingUnits{}
 	w.setState("running")
 	if got := w.Status().State; got != "starting" {
 		t.Errorf("while the keeper is being started, the units are %s", got)

@@ -112,8 +112,8 @@ func (r *runner) start() {
 		return
 	}
 
-	if r.cfg.Floating != nil {
-		r.cfg.Floating.Wait()
+	if r.cfg.AwaitAddresses != nil {
+		r.cfg.AwaitAddresses()
 	}
 	r.awaitsLease = !r.guard.Load().Open(r.now())
 	if r.awaitsLease {

@@ -286,7 +286,7 @@ type fakeProcess struct {
 	wake          chan struct{}
 }
 
-func (h *fakeHost) launch(workload.Config, workload.Reign) (process, error) {
+func (h *fakeHost) launch(workload.Config, workload.Reign) (Process, error) {
 	if h.refuse.Swap(false) {
 		return nil, fmt.Errorf("fork: out of memory")
 	}
@@ -436,7 +436,7 @@ func (p *fakeProcess) Pid() int                 { return 1 }
 func (p *fakeProcess) Signal(syscall.Signal)    {}
 
 // stuckProcess hangs in the kernel.
-type stuckProcess struct{ process }
+type stuckProcess struct{ Process }
 
 func (stuckProcess) Stop(time.Duration)    {}
 func (stuckProcess) Kill()                 {}
@@ -447,7 +447,7 @@ func TestLeavesWhatHangs(t *testing.T) {
 	for _, standby := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newCommand(alone(&config.Settings{Workload: config.Workload{StopTimeout: time.Second}}), nil, nil)
-			r := &run{process: stuckProcess{}}
+			r := &run{Process: stuckProcess{}}
 			if w.activeRun.Store(r); standby {
 				w.activeRun.Store(nil)
 				w.standbyRun.Store(r)

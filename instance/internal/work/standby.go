@@ -22,13 +22,13 @@ func (w *Command) Maintain(why announce.Reasons) {
 	w.Post(func() {
 		// While COMMAND is not meant to run here, end any processes in its cgroup and any of its units that run all the
 		// same.
-		if !w.running && w.cfg.Settings.Workload.Standby != config.StandbyWarm && !w.units.busy() {
+		if !w.running && w.cfg.Settings.Workload.Standby != config.StandbyWarm && !w.units.Busy() {
 			if w.cfg.Cgroup.End() {
 				w.cfg.Log.Warn().Str("cgroup", w.cfg.Cgroup.Dir).
 					Msg("Killed processes that ran in the command's cgroup, " +
 						"because the command may run only on the master")
 			}
-			w.units.maintain()
+			w.units.Maintain()
 		}
 
 		w.cannotBeMaster = why.Has(announce.ReasonWitness | announce.ReasonMirror | announce.ReasonDrained)
@@ -67,7 +67,7 @@ func (w *Command) lookForProgram() {
 	s := &w.program
 	cold := w.standbyRun.Load() != nil && w.cfg.Settings.Workload.Standby != config.StandbyWarm
 	switch {
-	case !cold || w.units != nil:
+	case !cold || w.cfg.Units != nil:
 		s.missing.Store(false)
 	case s.done == nil || async.Within(s.done, 0):
 		s.began = w.now()
@@ -147,12 +147,12 @@ func (w *Command) launchKeeper() (*run, error) {
 	cfg.StopSignal = string(w.cfg.Settings.Workload.StopSignal)
 	cfg.StopMain = w.cfg.Settings.Workload.StopMode == config.StopMixed
 
-	p, err := w.units.launch(cfg, func(cfg workload.Config) (process, error) { return w.launch(cfg, term) })
+	p, err := w.units.Launch(cfg, func(cfg workload.Config) (Process, error) { return w.launch(cfg, term) })
 	if err != nil {
 		return nil, err
 	}
 
-	r := &run{process: p}
+	r := &run{Process: p}
 	r.mayWork.Store(!warm)
 	go func() {
 		<-p.Done()

@@ -14,7 +14,7 @@ import (
 
 // waitingKeeper runs a command that never gets the permission to work.
 type waitingKeeper struct {
-	process
+	Process
 	pid  int
 	done <-chan struct{}
 }
@@ -36,7 +36,7 @@ func TestCommandIsKnownDuringItsLaunch(t *testing.T) {
 				t.Fatal(err)
 			}
 			w, launched := newCommand(alone(s), sup, sup), make(chan struct{})
-			w.launch = func(workload.Config, workload.Reign) (process, error) {
+			w.launch = func(workload.Config, workload.Reign) (Process, error) {
 				<-launched
 				return waitingKeeper{pid: own, done: t.Context().Done()}, nil
 			}

@@ -15,7 +15,7 @@ import (
 
 // stubborn is a command that ends only when its keeper kills it.
 type stubborn struct {
-	process
+	Process
 	done chan struct{}
 	once sync.Once
 }
@@ -31,7 +31,7 @@ func (*stubborn) Result() workload.Result {
 }
 
 // obedient is a command that has ended without a kill.
-type obedient struct{ process }
+type obedient struct{ Process }
 
 func (obedient) Result() workload.Result { return workload.Result{Cause: workload.CauseStopped} }
 
@@ -45,7 +45,7 @@ func stubbornCommand(t *testing.T, sets ...string) (*Command, *run) {
 	sup, _ := workload.NewSupervisor(usualPolicy)
 	w, began := newCommand(alone(s), sup, nil), time.Now()
 	w.now = func() time.Duration { return time.Hour + time.Since(began) }
-	r := &run{process: &stubborn{done: make(chan struct{})}}
+	r := &run{Process: &stubborn{done: make(chan struct{})}}
 	w.activeRun.Store(r)
 	return w, r
 }
@@ -129,7 +129,7 @@ func TestStepsEndBeforeTheSignal(t *testing.T) {
 				}
 				<-r.Done()
 				synctest.Wait()
-				w.reportKill(&run{process: obedient{}, stepCutOff: r.stepCutOff})
+				w.reportKill(&run{Process: obedient{}, stepCutOff: r.stepCutOff})
 				if killed := time.Since(began); killed != tt.killed || reported != tt.reported {
 					t.Errorf("killed after %v, reported %v; want %v and %v", killed, reported, tt.killed, tt.reported)
 				}
@@ -157,19 +157,17 @@ func TestFailedStart(t *testing.T) {
 	}
 }
 
-// The kill is reported also if a unit had ended by itself before the others were stopped.
-func TestKillOfUnitsIsReported(t *testing.T) {
-	for _, outcome := range []*workload.Result{nil, {Err: errors.New("a unit has failed")}} {
-		synctest.Test(t, func(t *testing.T) {
-			w, r := stubbornCommand(t)
-			units := &unitRun{process: r.process}
-			units.outcome.Store(outcome)
-			var reported time.Duration
-			w.cfg.TimedOut = func(_ string, after time.Duration) { reported = after }
-			w.reportKill(&run{process: units})
-			if reported != 10*time.Second {
-				t.Errorf("with the outcome %v, a kill after %v is reported", outcome, reported)
-			}
-		})
+func TestOnlyACleanExitOfACommandThatDeclaresItsStateIsAStopOnPurpose(t *testing.T) {
+	for name, c := range map[string]struct{ hasDeclared, isClean, want bool }{
+		"a stop by JMX":            {true, true, true},
+		"a failed start":           {true, false, false},
+		"a script that daemonizes": {false, true, false},
+	} {
+		w := &Command{runner: &runner{cfg: &Config{}}}
+		w.hasDeclared.Store(c.hasDeclared)
+		w.isClean.Store(c.isClean)
+		if got := w.StoppedOnPurpose(); got != c.want {
+			t.Errorf("%s: stopped on purpose: %v, want %v", name, got, c.want)
+		}
 	}
 }

@@ -13,6 +13,6 @@ func (w *Command) Unkillable() bool {
 		return false
 	}
 
-	p, isOwn := r.process.(KillReporter)
+	p, isOwn := r.Process.(KillReporter)
 	return isOwn && p.Unkillable()
 }

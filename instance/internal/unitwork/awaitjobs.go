@@ -1,4 +1,4 @@
-package work
+package unitwork
 
 import (
 	"context"
@@ -12,24 +12,31 @@ import (
 // then lets no further step or delivery begin, and waits for those in progress. At last it stops the units. The timers
 // run until that last phase, so a job that has started during the second one is awaited too.
 
-// stopAfterJobs carries out a planned stop, whose first phase applies only to systemd units.
-func (w *Command) stopAfterJobs(r *run) {
-	u, hasUnits := r.process.(*unitRun)
-	if !hasUnits || !w.cfg.Jobs.delaysStop() {
-		w.stopAfterSteps(r)
-		return
+// BeginStop implements [work.Units].
+func (u *Work) BeginStop(planned bool) {
+	u.endHold()
+	u.EndTerm()
+
+	// Without a hurry, unitRun.Stop would take a stop budget that reaches the stop timeout for a planned stop, and wait
+	// for the jobs of timers.
+	if r := u.activeRun(); r != nil && !planned {
+		r.hurry()
+	}
+}
+
+// AwaitJobs carries out the first phase of a planned stop. It implements [work.Units].
+func (u *Work) AwaitJobs(done func()) (waits bool) {
+	r := u.activeRun()
+	if r == nil || !u.jobs.delaysStop() {
+		return false
 	}
 
 	u.awaitsJobs.Store(true) // The status must not show the service as stopping until the goroutine runs.
 	go func() {
-		u.awaitJobs(u.untilUnitsStop)
-		w.Post(func() {
-			if w.activeRun.Load() == r && !r.lostMastership {
-				w.cfg.Drain()
-				w.stopAfterSteps(r)
-			}
-		})
+		r.awaitJobs(r.untilUnitsStop)
+		done()
 	}()
+	return true
 }
 
 // stopUnitsAfterJobs waits for the request to stop the units, and then for the jobs that are still running.
@@ -57,7 +64,7 @@ func (r *unitRun) awaitJobs(ctx context.Context) {
 			worked = time.Now()
 		}
 
-		jobs, _ := r.cfg.Jobs.read()
+		jobs, _ := r.jobs.read()
 		if len(jobs) == 0 {
 			return true
 		}
@@ -79,15 +86,12 @@ func (r *unitRun) awaitJobs(ctx context.Context) {
 }
 
 // isBroken reports whether the service is of no use to its clients, even if its units are active.
-func (u *unitWork) isBroken() bool {
-	lacksAddress := u.cfg.Floating != nil && u.cfg.Floating.Unfit() != ""
-	return u.crashLoop.Load() || u.cfg.Health.Fails() || lacksAddress
-}
+func (u *Work) isBroken() bool { return u.crashLoop.Load() || u.cfg.IsUnusable() }
 
 // AwaitedJobs returns the jobs of timers for which a planned stop waits.
-func (w *Command) AwaitedJobs() (jobs []string) {
-	if w.units != nil && w.units.awaitsJobs.Load() {
-		jobs, _ = w.cfg.Jobs.read()
+func (u *Work) AwaitedJobs() (jobs []string) {
+	if u.awaitsJobs.Load() {
+		jobs, _ = u.jobs.read()
 	}
 	return jobs
 }

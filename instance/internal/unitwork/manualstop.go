@@ -1,4 +1,4 @@
-package work
+package unitwork
 
 import (
 	"fmt"
@@ -16,9 +16,9 @@ const manualStopLasts = 24 * time.Hour
 
 // stoppedByHand records that somebody has stopped a unit with `systemctl stop`, which ends this master's term. With the
 // restart policy "always" it records nothing, because the master then starts its units again and keeps its term.
-func (u *unitWork) stoppedByHand(unit string) {
+func (u *Work) stoppedByHand(unit string) {
 	s := u.cfg.Settings
-	j := u.cfg.Jobs
+	j := u.jobs
 	u.wasStoppedByHand.Store(true)
 	if s.Workload.Restart != config.RestartAlways {
 		stop := units.ManualStop{Unit: unit, Instance: s.Name, Time: time.Now().Round(0)}
@@ -27,18 +27,8 @@ func (u *unitWork) stoppedByHand(unit string) {
 	}
 }
 
-// StoppedOnPurpose reports whether the service last ended because an operator stopped it. Systemd units count as
-// stopped on purpose after `systemctl stop`. A command counts if it has exited cleanly, and had earlier reported its
-// state to the instance's API. An Interlok adapter that is stopped by JMX is such a command. w may be nil.
-func (w *Command) StoppedOnPurpose() bool {
-	switch {
-	case w == nil:
-		return false
-	case w.units != nil:
-		return w.units.wasStoppedByHand.Load()
-	}
-	return w.hasDeclared.Load() && w.ExitedCleanly()
-}
+// WasStoppedByHand implements [work.Units].
+func (u *Work) WasStoppedByHand() bool { return u.wasStoppedByHand.Load() }
 
 // ManualStop returns the last `systemctl stop` that has ended a term on any machine. The result is zero if that is old
 // or was acknowledged.

@@ -1,4 +1,4 @@
-package work
+package unitwork
 
 import (
 	"context"
@@ -13,71 +13,69 @@ import (
 // does, so the three cannot overtake each other.
 
 // HoldStop answers [election.EventAwaitJobs] in the background, once the jobs have ended or used up their time.
-func (w *Command) HoldStop() {
-	u := w.activeUnits()
-	if u == nil || !u.hasJobToAwait() || !w.cfg.Jobs.DelayStop() {
-		go w.cfg.Tell(election.JobsEnded{})
+func (u *Work) HoldStop() {
+	r := u.activeRun()
+	if r == nil || !r.hasJobToAwait() || !u.DelayStop() {
+		go u.cfg.Tell(election.JobsEnded{})
 		return
 	}
 
-	w.Post(func() {
-		w.endHold()
+	u.command.Post(func() {
+		u.endHold()
 
-		ctx, cancel := context.WithCancel(u.untilUnitsStop)
+		ctx, cancel := context.WithCancel(r.untilUnitsStop)
 		done := make(chan struct{})
 		var isWithdrawn atomic.Bool
-		w.stopHolding = func() {
+		u.stopHolding = func() {
 			isWithdrawn.Store(true)
 			cancel()
 			<-done
 		}
 
 		go func() {
-			u.awaitJobs(ctx)
+			r.awaitJobs(ctx)
 			close(done)
 			if !isWithdrawn.Load() {
-				w.cfg.Tell(election.JobsEnded{Waited: true})
+				u.cfg.Tell(election.JobsEnded{Waited: true})
 			}
 		}()
 	})
 }
 
 // CallOffStop undoes HoldStop, and reports whether that had found a job. Jobs may deliver again, and the next handover
-// has the whole job timeout. CallOffStop does nothing on a nil Command.
-func (w *Command) CallOffStop() (hadAwaitedJobs bool) {
-	if w == nil || w.units == nil {
+// has the whole job timeout. CallOffStop does nothing without units.
+func (u *Work) CallOffStop() (hadAwaitedJobs bool) {
+	if u.command == nil {
 		return false
 	}
 
-	w.Post(func() {
-		w.endHold()
-		if u := w.activeUnits(); u != nil {
-			u.jobTimeUsed.Store(0)
-			u.hasLoggedJobs.Store(false)
+	u.command.Post(func() {
+		u.endHold()
+		if r := u.activeRun(); r != nil {
+			r.jobTimeUsed.Store(0)
+			r.hasLoggedJobs.Store(false)
 		}
 	})
-	return w.cfg.Jobs.stopRequestedAt.Swap(nil) != nil
+	return u.jobs.stopRequestedAt.Swap(nil) != nil
 }
 
 // endHold ends the wait of HoldStop, if there is one.
-func (w *Command) endHold() {
-	if w.stopHolding != nil {
-		w.stopHolding()
-		w.stopHolding = nil
+func (u *Work) endHold() {
+	if u.stopHolding != nil {
+		u.stopHolding()
+		u.stopHolding = nil
 	}
 }
 
-// activeUnits returns the present run of the units, or nil.
-func (w *Command) activeUnits() (u *unitRun) {
-	if r := w.activeRun.Load(); r != nil {
-		u, _ = r.process.(*unitRun)
-	}
-	return u
+// activeRun returns the present run of the units, or nil.
+func (u *Work) activeRun() *unitRun {
+	r, _ := u.command.ActiveProcess().(*unitRun)
+	return r
 }
 
 // hasJobToAwait reports whether a job runs for which a planned stop would still wait.
 func (r *unitRun) hasJobToAwait() bool {
-	running, _ := r.cfg.Jobs.read()
+	running, _ := r.jobs.read()
 	hasTime := time.Duration(r.jobTimeUsed.Load()) < r.cfg.Settings.JobLimit()
 	return len(running) > 0 && hasTime && r.untilUnitsStop.Err() == nil
 }

@@ -1,4 +1,4 @@
-package work
+package unitwork
 
 import (
 	"testing"
@@ -14,22 +14,22 @@ func TestHandoverAfterACallOffHasTheWholeJobTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const timeout = 10 * time.Second
 		answers := make(chan election.Input, 2)
-		cfg := &Config{
+		cfg := Config{
 			Settings: &config.Settings{
 				Election: config.Election{Delay: time.Minute, Retries: 5},
 				Workload: config.Workload{StopTimeout: time.Second, JobTimeout: timeout},
 			},
-			Jobs: &Jobs{lists: units.Jobs{Running: []string{"backup.service"}}},
-			Tell: func(in election.Input) { answers <- in },
+			IsUnusable: func() bool { return false },
+			Tell:       func(in election.Input) { answers <- in },
 		}
-		w := &Command{runner: &runner{cfg: cfg}, units: &unitWork{cfg: cfg}}
-		w.activeRun.Store(&run{process: &unitRun{unitWork: w.units, untilUnitsStop: t.Context()}})
+		w := &Work{cfg: cfg, jobs: &Jobs{lists: units.Jobs{Running: []string{"backup.service"}}}}
+		w.command = &fakeCommand{active: &unitRun{Work: w, untilUnitsStop: t.Context()}}
 
 		w.HoldStop()
 		time.Sleep(timeout / 2)
 		w.CallOffStop()
 		synctest.Wait()
-		if cfg.Jobs.delaysStop() || len(w.AwaitedJobs()) > 0 {
+		if w.jobs.delaysStop() || len(w.AwaitedJobs()) > 0 {
 			t.Fatal("the job is still awaited or refused after the call-off, want neither")
 		}
 

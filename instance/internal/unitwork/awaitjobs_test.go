@@ -1,4 +1,4 @@
-package work
+package unitwork
 
 import (
 	"context"
@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/instance/internal/work"
 	"github.com/interlok-ha/interlok-ha/internal/service/units"
 )
 
 // graceRecorder is a process that notes how much time it gets to stop.
 type graceRecorder struct {
-	process
+	work.Process
 	grace time.Duration
 }
 
@@ -29,15 +30,21 @@ func TestOnlyAPlannedStopWaitsForJobs(t *testing.T) {
 		{false, 0, time.Hour, 0},
 	} {
 		s := &config.Settings{Workload: config.Workload{StopTimeout: tt.stop, JobTimeout: tt.job}}
-		w := &Command{runner: &runner{cfg: &Config{Settings: s}, now: func() time.Duration { return 0 }}}
+		u := &Work{cfg: Config{Settings: s}}
 		keeper := &graceRecorder{}
 		r := &unitRun{
-			process: keeper, unitWork: &unitWork{cfg: w.cfg}, beginUnitsStop: func() {}, requestStop: func() {},
+			Process: keeper, Work: u, beginUnitsStop: func() {}, requestStop: func() {},
 		}
 		r.untilHurry, r.hurry = context.WithCancel(t.Context())
 		r.begun.Store(true)
-		w.activeRun.Store(&run{process: r})
-		if w.end(tt.planned); keeper.grace != tt.want {
+		u.command = &fakeCommand{active: r}
+
+		grace := s.StopBudget()
+		if tt.planned {
+			grace = tt.stop
+		}
+		u.BeginStop(tt.planned)
+		if r.Stop(grace); keeper.grace != tt.want {
 			t.Errorf("%+v: the units get %v", tt, keeper.grace)
 		}
 	}

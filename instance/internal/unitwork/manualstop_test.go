@@ -1,4 +1,4 @@
-package work
+package unitwork
 
 import (
 	"os"
@@ -24,11 +24,11 @@ func TestAdviceAboutAStopByHand(t *testing.T) {
 			return OpenJobs(dir, func(string) {})
 		}
 		stop := func(restart config.Restart) {
-			u := unitWork{cfg: &Config{Settings: &config.Settings{Name: "a"}, Jobs: start(dirA)}}
+			u := Work{cfg: Config{Settings: &config.Settings{Name: "a"}}, jobs: start(dirA)}
 			u.cfg.Settings.Workload.Restart = restart
-			u.cfg.Jobs.setRunning([]string{"backup.service"})
+			u.jobs.setRunning([]string{"backup.service"})
 			u.stoppedByHand("web.service")
-			if !(&Command{units: &u}).StoppedOnPurpose() {
+			if !u.WasStoppedByHand() {
 				t.Error("the stop by hand does not count as one on purpose")
 			}
 		}
@@ -57,19 +57,4 @@ func TestAdviceAboutAStopByHand(t *testing.T) {
 			t.Error("the run that 0.6.0 has stored is lost")
 		}
 	})
-}
-
-func TestOnlyACleanExitOfACommandThatDeclaresItsStateIsAStopOnPurpose(t *testing.T) {
-	for name, c := range map[string]struct{ hasDeclared, isClean, want bool }{
-		"a stop by JMX":            {true, true, true},
-		"a failed start":           {true, false, false},
-		"a script that daemonizes": {false, true, false},
-	} {
-		w := &Command{runner: &runner{}}
-		w.hasDeclared.Store(c.hasDeclared)
-		w.isClean.Store(c.isClean)
-		if got := w.StoppedOnPurpose(); got != c.want {
-			t.Errorf("%s: stopped on purpose: %v, want %v", name, got, c.want)
-		}
-	}
 }

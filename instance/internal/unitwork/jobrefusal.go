@@ -1,4 +1,4 @@
-package work
+package unitwork
 
 import (
 	"fmt"
@@ -13,7 +13,8 @@ import (
 // NoteRefusal records that the end of this master's work has refused a delivery of a process. If the process belongs
 // to the job of a timer, the status names that job. It would otherwise end unnoticed before the units stop, possibly
 // with the exit code 0, and no successor repeats it.
-func (j *Jobs) NoteRefusal(pid int) {
+func (u *Work) NoteRefusal(pid int) {
+	j := u.jobs
 	running, _ := j.read()
 	if len(running) == 0 {
 		return
