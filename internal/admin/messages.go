@@ -1,10 +1,7 @@
 package admin
 
 import (
-	"cmp"
 	"encoding/json"
-	"slices"
-	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 )
@@ -165,13 +162,6 @@ type Message struct {
 func (m *Message) SetID(id, key string) {
 	m.ID, m.IDEncoding = EncodeKey(id)
 	m.Key, _ = EncodeKey(key)
-}
-
-// SortMessages sorts messages by their last change, the newest first.
-func SortMessages(all []Message) {
-	slices.SortFunc(all, func(a, b Message) int {
-		return cmp.Or(b.Updated.Compare(a.Updated.Time), strings.Compare(a.Key, b.Key))
-	})
 }
 
 // MessageSource says how far the answer of an instance can be relied on.

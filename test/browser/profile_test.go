@@ -7,6 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/test/apitest"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -26,7 +27,7 @@ func TestSlaveShowsTheSlowStepOnTopAndNamesAsText(t *testing.T) {
 	end := func(kind, step string, us int64) admin.Step {
 		return admin.Step{ID: "o-1", Kind: kind, Step: step, Phase: admin.StepCompleted, TookUs: &us}
 	}
-	_, err := adminclient.New(c.Socket("a")).Report(t.Context(), 0,
+	_, err := apitest.Report(t.Context(), adminclient.New(c.Socket("a")), 0,
 		admin.Step{ID: "o-1", Kind: admin.StepWorkflow, Step: workflow, Phase: admin.StepStarted, Once: new(false)},
 		end(admin.StepService, markup, 600),
 		end(admin.StepService, "com.example.shop.warehouse.ReserveStockInTheNearestWarehouseService", 40_000),

@@ -11,6 +11,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/test/apitest"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -22,7 +23,7 @@ type reporter struct {
 
 func (r reporter) post(steps ...admin.Step) {
 	r.t.Helper()
-	if _, err := r.client.Report(r.t.Context(), time.Minute, steps...); err != nil {
+	if _, err := apitest.Report(r.t.Context(), r.client, time.Minute, steps...); err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -63,7 +64,7 @@ func (r reporter) leave(prefix string) {
 // expect compares the messages in flight whose ids begin with prefix.
 func (r reporter) expect(prefix string, want ...string) {
 	r.t.Helper()
-	page, err := r.client.InFlight(r.t.Context(), "", admin.CacheQuery{Prefix: prefix})
+	page, err := apitest.InFlight(r.t.Context(), r.client, admin.CacheQuery{Prefix: prefix})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -90,7 +91,7 @@ func (r reporter) goOn(prefix string) {
 
 	once := order(prefix+"done", admin.StepStarted)
 	once.Once = new(true)
-	if _, err := r.client.Report(r.t.Context(), time.Minute, once); admin.KindOf(err) != admin.KindDuplicate {
+	if _, err := apitest.Report(r.t.Context(), r.client, time.Minute, once); admin.KindOf(err) != admin.KindDuplicate {
 		r.t.Errorf("the start of %s gives the error %v, want a duplicate", once.ID, err)
 	}
 

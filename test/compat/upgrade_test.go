@@ -11,6 +11,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/test/apitest"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -30,7 +31,7 @@ func TestMixedClusterCommitsUnderEitherMaster(t *testing.T) {
 		f.awaitSync()
 		f.do(name, "cache", "put", fmt.Sprint("key-", round), "value")
 		id := fmt.Sprint("o-", round)
-		_, err := adminclient.New(f.Socket(name)).Report(t.Context(), time.Minute,
+		_, err := apitest.Report(t.Context(), adminclient.New(f.Socket(name)), time.Minute,
 			admin.Step{ID: id, Kind: "workflow", Step: "orders", Phase: "started", Once: new(false)},
 			admin.Step{ID: id, Kind: "producer", Step: "ship", Phase: "started", Fence: true})
 		if err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/test/apitest"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -100,7 +101,7 @@ func keysInFlight(t *testing.T, client *adminclient.Client) map[string]bool {
 	t.Helper()
 	all := map[string]bool{}
 	for page, err := range adminclient.Pages(admin.CacheQuery{}, func(q admin.CacheQuery) (admin.CachePage, error) {
-		return client.InFlight(t.Context(), admin.DefaultCache, q)
+		return apitest.InFlight(t.Context(), client, q)
 	}) {
 		if err != nil {
 			t.Fatal(err)

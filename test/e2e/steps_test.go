@@ -16,6 +16,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/test/apitest"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -68,7 +69,7 @@ if [ "$1" = o-3 ] && mkdir %[3]s; then exec sleep 1000; fi
 	// The first is alone, so its producer has to wait until a slave comes, in the same attempt.
 	c.Start("a", program, inbox, sink)
 	lab.Wait(t, "o-1 is at its fence", 3*soon, func() bool {
-		e, err := adminclient.New(c.Socket("a")).InFlight(context.Background(), "", admin.CacheQuery{})
+		e, err := apitest.InFlight(context.Background(), adminclient.New(c.Socket("a")), admin.CacheQuery{})
 		return err == nil && len(e.Entries) == 1 && e.Entries[0].Key == "o-1" && e.Entries[0].Step != "orders" && e.Entries[0].Step != ""
 	})
 	for _, name := range []string{"b", "c"} {
@@ -91,7 +92,7 @@ if [ "$1" = o-3 ] && mkdir %[3]s; then exec sleep 1000; fi
 		}
 	}
 	// A slave takes no steps.
-	_, err = adminclient.New(c.Socket(others[0].Name)).Report(context.Background(), 0, admin.Step{
+	_, err = apitest.Report(context.Background(), adminclient.New(c.Socket(others[0].Name)), 0, admin.Step{
 		ID:    "x",
 		Kind:  admin.StepWorkflow,
 		Step:  "orders",
@@ -145,7 +146,7 @@ func inFlight(t *testing.T, c *lab.Cluster, name string) []admin.CacheEntry {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), soon)
 	defer cancel()
-	p, err := adminclient.New(c.Socket(name)).InFlight(ctx, "", admin.CacheQuery{})
+	p, err := apitest.InFlight(ctx, adminclient.New(c.Socket(name)), admin.CacheQuery{})
 	if err != nil {
 		t.Errorf("what is in flight on %s: %v", name, err)
 	}

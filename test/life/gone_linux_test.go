@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/host/boottime"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/test/apitest"
 )
 
 // smallCache is the number of entries with the option evicts. The service needs minutes to write that many.
@@ -68,7 +69,7 @@ func (l *life) evictEndedRuns() {
 			steps = append(steps, begin, end)
 		}
 		for batch := range slices.Chunk(steps, 200) {
-			if _, err := api.Report(ctx, writeTimeout, batch...); err != nil {
+			if _, err := apitest.Report(ctx, api, writeTimeout, batch...); err != nil {
 				return err
 			}
 		}

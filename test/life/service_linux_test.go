@@ -23,6 +23,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/host/boottime"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/test/apitest"
 	_ "github.com/interlok-ha/interlok-ha/witness/postgres"
 )
 
@@ -215,7 +216,7 @@ func (w *worker) send(ctx context.Context, id string) {
 	producer := admin.Step{ID: id, Kind: admin.StepProducer, Step: "publish", Phase: admin.StepStarted, Fence: true}
 	switch sent, known := own.LoadOrStore(id, false); {
 	case !known:
-		if _, err := w.api.Report(ctx, writeTimeout, workflow, producer); err != nil {
+		if _, err := apitest.Report(ctx, w.api, writeTimeout, workflow, producer); err != nil {
 			own.Delete(id)
 			return // the message stays in flight
 		}
@@ -226,12 +227,13 @@ func (w *worker) send(ctx context.Context, id string) {
 		return
 	}
 	workflow.Phase, producer.Phase, producer.Fence = admin.StepCompleted, admin.StepCompleted, false
-	_, _ = w.api.Report(ctx, writeTimeout, producer, workflow) // if this fails, finishInherited reports it again
+	// If this fails, finishInherited reports it again.
+	_, _ = apitest.Report(ctx, w.api, writeTimeout, producer, workflow)
 }
 
 // finishInherited sends the messages that a predecessor or a failed attempt has left in flight.
 func (w *worker) finishInherited(ctx context.Context) {
-	page, _ := w.api.InFlight(ctx, "", admin.CacheQuery{OlderMs: 2 * writeTimeout.Milliseconds()})
+	page, _ := apitest.InFlight(ctx, w.api, admin.CacheQuery{OlderMs: 2 * writeTimeout.Milliseconds()})
 	for _, e := range page.Entries {
 		if e.Todo == admin.TodoWait && strings.HasPrefix(e.Key, codec.RunPrefix) {
 			continue // it resumes by itself

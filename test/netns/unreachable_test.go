@@ -10,6 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/test/apitest"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -26,7 +27,7 @@ func TestUnreachableMasterHandsOver(t *testing.T) {
 	mayPublish := func(i *lab.Instance) bool {
 		orders++
 		id := fmt.Sprint("o-", orders)
-		_, err := adminclient.New(c.Socket(i.Name)).Report(t.Context(), time.Second,
+		_, err := apitest.Report(t.Context(), adminclient.New(c.Socket(i.Name)), time.Second,
 			admin.Step{ID: id, Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted, Once: new(false)},
 			admin.Step{ID: id, Kind: admin.StepProducer, Step: "publish", Phase: admin.StepStarted, Fence: true})
 		return err == nil

@@ -15,6 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/admin/cacheentry"
+	"github.com/interlok-ha/interlok-ha/test/apitest"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -48,7 +49,7 @@ func TestClientCache(t *testing.T) {
 	if err != nil || len(p.Entries) != 1 || p.Total != 10 {
 		t.Errorf("list: %+v, %v", p, err)
 	}
-	p, err = c.InFlight(ctx, "", admin.CacheQuery{After: "\xfe"})
+	p, err = apitest.InFlight(ctx, c, admin.CacheQuery{After: "\xfe"})
 	if err != nil || p.Cache != admin.DefaultCache || len(p.Entries) != 0 {
 		t.Errorf("in flight: %+v, %v", p, err)
 	}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -28,7 +29,7 @@ func (n fakeMessages) Walk(_ context.Context, _ admin.MessageQuery, visit func(a
 func (n fakeMessages) List(ctx context.Context, q admin.MessageQuery) admin.MessagePage {
 	p := admin.MessagePage{Matches: int(n)}
 	n.Walk(ctx, q, func(m admin.Message) bool { p.Messages = append(p.Messages, m); return true })
-	admin.SortMessages(p.Messages)
+	slices.Reverse(p.Messages) // The newest comes first.
 	p.Messages = p.Messages[:min(int(n), q.Limit)]
 	return p
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/test/apitest"
 )
 
 // fakeSteps takes steps until one whose name is in fail.
@@ -255,11 +256,11 @@ func TestClientReport(t *testing.T) {
 	path, _ := serve(t, newFakeNode(), func(s *Server) { s.cfg.Steps = f })
 	c := adminclient.New(path)
 	begun := admin.Step{ID: "m", Kind: admin.StepWorkflow, Step: "w", Phase: admin.StepStarted}
-	begun.SetPayload([]byte{0xff, 0})
+	begun.Payload, begun.PayloadEncoding = admin.EncodeKey("\xff\x00")
 	plain := begun
-	plain.SetPayload([]byte("text"))
+	plain.Payload, plain.PayloadEncoding = admin.EncodeKey("text")
 	publish := admin.Step{ID: "m", Kind: admin.StepProducer, Step: "p", Phase: admin.StepStarted, Fence: true}
-	a, err := c.Report(t.Context(), time.Second, begun, plain, publish)
+	a, err := apitest.Report(t.Context(), c, time.Second, begun, plain, publish)
 	if err != nil || a.Taken != 3 || a.Fence == nil || *a.Fence != *f.fence {
 		t.Fatalf("Report = %+v, %v, want 3 steps taken and the fence %+v", a, err, *f.fence)
 	}
@@ -269,21 +270,12 @@ func TestClientReport(t *testing.T) {
 		}
 	}
 	publish.Step, publish.Fence = "bad", false
-	a, err = c.Report(t.Context(), 0, begun, publish, begun)
+	a, err = apitest.Report(t.Context(), c, 0, begun, publish, begun)
 	e, _ := errors.AsType[*admin.Error](err)
 	if a.Taken != 1 || e == nil || e.Kind != admin.KindBusy || e.Taken != 1 || e.Mend != "wait" {
 		t.Errorf("Report = %+v, %#v, want 1 step taken, and KindBusy with the remedy", a, err)
 	}
-	before := len(f.taken)
-	if _, err := c.Report(t.Context(), 0, admin.Step{
-		ID:    "\xff",
-		Kind:  admin.StepService,
-		Step:  "s",
-		Phase: admin.StepStarted,
-	}); admin.KindOf(err) != admin.KindUsage || len(f.taken) != before {
-		t.Errorf("an id that JSON cannot hold: %v", err)
-	}
-	if _, err := c.Report(t.Context(), 0); err != nil {
+	if _, err := apitest.Report(t.Context(), c, 0); err != nil {
 		t.Errorf("no steps: %v", err)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
 	"github.com/interlok-ha/interlok-ha/internal/message/stream"
+	"github.com/interlok-ha/interlok-ha/test/apitest"
 )
 
 // gatedSteps permits each call for a minute. An effect with the name "slow" waits until commit is closed, or until its
@@ -132,7 +133,7 @@ func TestStreamsAreLimited(t *testing.T) {
 			t.Fatalf("stream %d has the status %d", i, status)
 		}
 	}
-	if _, err := adminclient.New(path).Report(t.Context(), 0); err != nil {
+	if _, err := apitest.Report(t.Context(), adminclient.New(path), 0); err != nil {
 		t.Errorf("a request without an upgrade: %v", err)
 	}
 }

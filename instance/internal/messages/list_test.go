@@ -1,6 +1,7 @@
 package messages
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -58,7 +59,9 @@ func TestListsAndCountsEqualAFullScanWhileTheCacheChanges(t *testing.T) {
 		} {
 			var want []admin.Message
 			m.Walk(t.Context(), q, func(found admin.Message) bool { want = append(want, found); return true })
-			admin.SortMessages(want)
+			slices.SortFunc(want, func(a, b admin.Message) int {
+				return cmp.Or(b.Updated.Compare(a.Updated.Time), cmp.Compare(a.Key, b.Key))
+			})
 			got := m.List(t.Context(), q)
 			first := keysOf(want[:min(len(want), q.Limit)])
 			if len(want) == 0 || got.Matches != len(want) || !slices.Equal(keysOf(got.Messages), first) {

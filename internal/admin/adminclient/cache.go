@@ -43,11 +43,10 @@ func withQuery(path string, params ...any) string {
 	return path + "?" + v.Encode()
 }
 
-// cacheQueryPath returns path with q and the optional cache name appended as query parameters.
-func cacheQueryPath(q admin.CacheQuery, path, cache string) string {
+// cacheQueryPath returns path with q appended as query parameters.
+func cacheQueryPath(q admin.CacheQuery, path string) string {
 	after, encoding := admin.EncodeKey(q.After)
 	return withQuery(path,
-		"cache", cache,
 		"after", after,
 		"afterEncoding", encoding,
 		"order", q.Order,
@@ -77,15 +76,7 @@ func (c *Client) CacheStats(ctx context.Context) (admin.CacheStats, error) {
 
 // CacheList returns one page of a cache. If Limit is 0, the instance chooses the length of the page.
 func (c *Client) CacheList(ctx context.Context, cache string, q admin.CacheQuery) (admin.CachePage, error) {
-	return call[admin.CachePage](ctx, c, http.MethodGet, cacheQueryPath(q, entryPath(cache, ""), ""), nil)
-}
-
-// InFlight returns one page of the entries in flight. It ignores q.State and q.Orphans. An empty cache name
-// selects the default cache.
-func (c *Client) InFlight(ctx context.Context, cache string, q admin.CacheQuery) (admin.CachePage, error) {
-	q.State = ""
-	q.Orphans = false
-	return call[admin.CachePage](ctx, c, http.MethodGet, cacheQueryPath(q, "/v1/in-flight", cache), nil)
+	return call[admin.CachePage](ctx, c, http.MethodGet, cacheQueryPath(q, entryPath(cache, "")), nil)
 }
 
 // CacheExport writes all entries of a cache to w, each as a [admin.CacheLine].

@@ -18,6 +18,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/host/clone"
+	"github.com/interlok-ha/interlok-ha/test/apitest"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/machine"
 	"github.com/interlok-ha/interlok-ha/test/witnesstest"
@@ -144,7 +145,7 @@ func (c *cluster) putEntries(master string) {
 // reportMessages reports messages as the jar does. The open one is cut off in the producer "ship". One parcel has
 // the id of a failed message, and so gets another key.
 func (c *cluster) reportMessages(master string) {
-	_, err := adminclient.New(c.Socket(master)).Report(c.t.Context(), time.Minute,
+	_, err := apitest.Report(c.t.Context(), adminclient.New(c.Socket(master)), time.Minute,
 		admin.Step{ID: "failed-report", Kind: "workflow", Step: "imports", Phase: "started"},
 		admin.Step{ID: "failed-report", Kind: "workflow", Step: "imports", Phase: "failed", Error: "no such item"},
 		admin.Step{ID: "done-report", Kind: "workflow", Step: "orders", Phase: "started", Once: new(false)},
@@ -248,7 +249,7 @@ func (c *cluster) makeDivergingChanges(master string) {
 	c.do(master, "cache", "rm", "stock/kettle")
 	c.do(master, "cache", "put", "job", "ended")
 
-	_, err := adminclient.New(c.Socket(master)).Report(c.t.Context(), time.Minute,
+	_, err := apitest.Report(c.t.Context(), adminclient.New(c.Socket(master)), time.Minute,
 		admin.Step{ID: "done-missed", Kind: "workflow", Step: "imports", Phase: "started"},
 		admin.Step{ID: "done-missed", Kind: "workflow", Step: "imports", Phase: "completed"})
 	if err != nil {
