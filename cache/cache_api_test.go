@@ -44,7 +44,7 @@ func backupAndCopy(t testing.TB) map[string][]byte {
 	c, n := openLoneMaster(t)
 	noError(t, errors.Join(n.Put(t.Context(), "a", []byte("1")), n.PutInFlight(t.Context(), "b", []byte("2"))))
 	var backup bytes.Buffer
-	noError(t, c.Backup(t.Context(), &backup, 1))
+	noError(t, c.Internal().Backup(t.Context(), &backup, 1))
 	r, err := cache.NewBackupReader(bytes.NewReader(backup.Bytes()))
 	noError(t, err)
 	dir := t.TempDir()

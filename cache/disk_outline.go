@@ -14,13 +14,13 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 )
 
-// CompareDir is called by the instance, and programs do not need it. It reports whether the cache file in another
-// directory has writes that this copy's log lacks. It also returns the position of that file's last write. Writes of
-// this log's last term never count as lacking, because its master still has them.
+// CompareDir reports whether the cache file in another directory has writes that this copy's log lacks. It also returns
+// the position of that file's last write. Writes of this log's last term never count as lacking, because its master
+// still has them.
 //
 // There is no gap if dir has no file of this cluster, or one that ends before the first term that this log remembers.
 // A damaged file counts up to its first broken frame. The entries are not loaded, so the file can have any size.
-func (c *Cache) CompareDir(dir string) (cachetypes.Gap, Pos, error) {
+func (c Internal) CompareDir(dir string) (cachetypes.Gap, Pos, error) {
 	file, err := os.Open(filepath.Join(dir, copyFileName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return cachetypes.NoGap, Pos{}, nil

@@ -73,7 +73,7 @@ func TestCompareDir(t *testing.T) {
 		{"no file", master.Cache, t.TempDir(), cachetypes.NoGap},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if got, _, err := c.log.CompareDir(c.dir); got != c.want || err != nil {
+			if got, _, err := c.log.Internal().CompareDir(c.dir); got != c.want || err != nil {
 				t.Errorf("the gap is %d, %v; want %d", got, err, c.want)
 			}
 		})

@@ -14,10 +14,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 )
 
-// Ask is called by the instance, and programs do not need it. It sends a request to all known peers. Each peer replies
-// with the result of its Config.Answer callback. The replies arrive in any order, and the channel is closed after the
-// last one.
-func (c *Cache) Ask(ctx context.Context, q cachetypes.Question) <-chan cachetypes.Answer {
+// Ask sends a request to all known peers. Each peer replies with the result of its Config.Answer callback. The replies
+// arrive in any order, and the channel is closed after the last one.
+func (c Internal) Ask(ctx context.Context, q cachetypes.Question) <-chan cachetypes.Answer {
 	// For some seconds after a restart, gossip lists both processes of an instance, at one address.
 	addrs := map[netip.AddrPort]bool{}
 	for _, m := range c.gossip.Members() {
@@ -41,9 +40,8 @@ func (c *Cache) Ask(ctx context.Context, q cachetypes.Question) <-chan cachetype
 	return answers
 }
 
-// AskAt is called by the instance, and programs do not need it. It is like [Cache.Ask] for the one peer at an address,
-// which gossip need not know.
-func (c *Cache) AskAt(ctx context.Context, addr netip.AddrPort, q cachetypes.Question) ([]byte, error) {
+// AskAt is like [Internal.Ask] for the one peer at an address, which gossip need not know.
+func (c Internal) AskAt(ctx context.Context, addr netip.AddrPort, q cachetypes.Question) ([]byte, error) {
 	question := strings.TrimSpace(q.Subject + " " + q.Argument)
 
 	// The peer may have closed an idle connection, so the question is then repeated on a new one. A peer that is silent

@@ -74,7 +74,7 @@ func TestRestartedPeerIsAskedAndComparedOnce(t *testing.T) {
 		a.wantSees(2, 3)
 
 		answers := 0
-		for range a.Ask(t.Context(), cachetypes.Question{}) {
+		for range a.Internal().Ask(t.Context(), cachetypes.Question{}) {
 			answers++
 		}
 		if answers != 1 {
@@ -106,7 +106,8 @@ func startAskingPair(t *testing.T, n *gossipNet, keys ...[32]byte) (asker, peer 
 // wantEcho asks the second cache of startAskingPair, and checks the answer and the number of dials so far.
 func (x *gossipNode) wantEcho(text string, dials int) {
 	x.t.Helper()
-	got, err := x.AskAt(x.t.Context(), addrOfPeer(peer2), cachetypes.Question{Subject: "echo", Argument: text})
+	question := cachetypes.Question{Subject: "echo", Argument: text}
+	got, err := x.Internal().AskAt(x.t.Context(), addrOfPeer(peer2), question)
 	if n := len(x.host.dials()); err != nil || string(got) != text || n != dials {
 		x.t.Errorf("AskAt = %q, %v after %d dials, want %q after %d", got, err, n, text, dials)
 	}
@@ -147,7 +148,8 @@ func TestLateAnswerIsNeitherAwaitedTwiceNorTakenForTheNextOne(t *testing.T) {
 		defer peer.stop()
 		asker.wantEcho("first", 1)
 
-		_, err := asker.AskAt(t.Context(), addrOfPeer(peer2), cachetypes.Question{Subject: "slow", Argument: "late"})
+		question := cachetypes.Question{Subject: "slow", Argument: "late"}
+		_, err := asker.Internal().AskAt(t.Context(), addrOfPeer(peer2), question)
 		if !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("AskAt = %v, want %v", err, os.ErrDeadlineExceeded)
 		}

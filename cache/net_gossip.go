@@ -32,7 +32,7 @@ func (c *Cache) setUpGossip() {
 			Addr:     c.port.Addr,
 			Keys:     c.guard.Keys,
 			Open:     group.open,
-			OnPeer:   c.Learn,
+			OnPeer:   c.Internal().Learn,
 			OnReject: c.rejectLog.reject,
 			Log:      c.cfg.Log,
 			Warn:     c.rejectLog.warn,
@@ -54,13 +54,13 @@ func (b *Beacon) open() (beacon.Conn, error) {
 	})
 }
 
-// SetAbout is called by the instance, and programs do not need it. It publishes a text about this instance by gossip.
-// Other instances read it with [Cache.About]. Only the first 200 bytes are sent.
-func (c *Cache) SetAbout(text string) { c.gossip.SetAbout(text) }
+// SetAbout publishes a text about this instance by gossip. Other instances read it with [Internal.About]. Only the
+// first 200 bytes are sent.
+func (c Internal) SetAbout(text string) { c.gossip.SetAbout(text) }
 
-// About is called by the instance, and programs do not need it. It returns the text that another instance has set with
-// SetAbout, or "". If the cluster has no secret key, anybody on the network can forge this text.
-func (c *Cache) About(id InstanceID) string { return c.gossip.About(id) }
+// About returns the text that another instance has set with SetAbout, or "". If the cluster has no secret key, anybody
+// on the network can forge this text.
+func (c Internal) About(id InstanceID) string { return c.gossip.About(id) }
 
 // gossipRole returns what this instance advertises by gossip. A master sends its own term, and a slave sends the term
 // of the master that it follows. With Config.TellPromise, a slave sends the newest term that it has accepted instead.

@@ -94,7 +94,7 @@ func TestGossipLinkLocal(t *testing.T) {
 			t.Errorf("address of member 3 = %v, want %v", got, all[2].host.addr())
 		}
 
-		all[0].Learn(all[1].host.addr())
+		all[0].Internal().Learn(all[1].host.addr())
 		if all[0].seeks(port.Unzoned(all[1].host.addr())) {
 			t.Error("a present member is sought, want it recognised despite the zone")
 		}
@@ -134,7 +134,7 @@ func TestGossipRejoin(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		a := gossipStart(t, n.host(1), 1, nil)
 		b := gossipStart(t, n.host(2), 2, nil)
-		a.Learn(b.host.addr())
+		a.Internal().Learn(b.host.addr())
 		passTime(time.Second)
 		a.wantSees(2)
 
@@ -153,7 +153,7 @@ func TestGossipRejoin(t *testing.T) {
 
 		// A dial to an unreachable address does not delay the stop.
 		n.setCut(9, true)
-		a.Learn(n.host(9).addr())
+		a.Internal().Learn(n.host(9).addr())
 		passTime(time.Second)
 		begun := time.Now()
 		b.stop()
@@ -179,7 +179,7 @@ func TestGossipPace(t *testing.T) {
 			t.Errorf("dials to an absent peer in ten minutes = %d, want 15 to 40", len(failedDials))
 		}
 
-		a.Learn(n.host(8).addr())
+		a.Internal().Learn(n.host(8).addr())
 		passTime(time.Millisecond)
 		if got := len(a.host.dials()); got != len(failedDials)+1 {
 			t.Errorf("immediate dials to a new address = %d, want 1", got-len(failedDials))
@@ -224,7 +224,7 @@ func TestGossipLearnAgain(t *testing.T) {
 		unreachable := n.host(2)
 
 		for range 120 { // A heartbeat names the address once a second.
-			a.Learn(unreachable.addr())
+			a.Internal().Learn(unreachable.addr())
 			passTime(time.Second)
 		}
 
@@ -333,7 +333,7 @@ func TestGossipRotation(t *testing.T) {
 		for _, keys := range [][]byte{{0, 1}, {1, 0}, {1}, {1, 2}, {2, 1}, {2}, {2, 3, 4}, {4, 2, 3}, {4, 3}, {3, 4},
 			{3}} {
 			for _, x := range all {
-				if err := x.SetKeys(gossipKeys(keys...)); err != nil {
+				if err := x.Internal().SetKeys(gossipKeys(keys...)); err != nil {
 					t.Fatal(err)
 				}
 				passTime(5 * time.Second)
@@ -350,7 +350,7 @@ func TestGossipRotation(t *testing.T) {
 		}
 
 		// A member that skips these rounds loses the others.
-		if err := all[0].SetKeys(gossipKeys(9)); err != nil {
+		if err := all[0].Internal().SetKeys(gossipKeys(9)); err != nil {
 			t.Fatal(err)
 		}
 		passTime(10 * time.Second)
@@ -611,7 +611,7 @@ func TestGossipMove(t *testing.T) {
 				a := gossipStart(t, n.host(1), 1, nil)
 				b := gossipStart(t, n.host(2), 2, gossipPeers("10.0.0.1:7000"))
 				c := gossipStart(t, n.host(3), 3, nil)
-				c.Learn(a.host.addr()) // and nobody names it to c again
+				c.Internal().Learn(a.host.addr()) // and nobody names it to c again
 				passTime(3 * time.Second)
 				c.wantSees(1, 2)
 
@@ -624,11 +624,11 @@ func TestGossipMove(t *testing.T) {
 					n.setCut(to, false)
 					passTime(tt.within)
 
-					c.Learn(oldAddr)
+					c.Internal().Learn(oldAddr)
 					if !c.seeks(oldAddr) {
 						t.Error("the member ignores its old address, want it to seek a peer there")
 					}
-					c.Learn(c.host.addr())
+					c.Internal().Learn(c.host.addr())
 					if c.seeks(c.host.addr()) {
 						t.Error("the member seeks a peer at its own address, want it ignored")
 					}
@@ -679,7 +679,7 @@ func TestTellPromise(t *testing.T) {
 		if master, got := c.gossipRole(); master || got != gossipTerm(want) {
 			t.Errorf("tell %v: gossip tells %+v, master %v; want %+v", tell, got, master, want)
 		}
-		if got := c.Promised(); got != greater || !got.Outranks(lower) {
+		if got := c.Internal().Promised(); got != greater || !got.Outranks(lower) {
 			t.Errorf("Promised = %+v, want %+v", got, greater)
 		}
 	}

@@ -39,7 +39,7 @@ func TestPortIsClosedOnlyIfItsDetourFailsToo(t *testing.T) {
 			{working, failing, false},
 		} {
 			c.cfg.Detour = func(netip.AddrPort) netip.AddrPort { return tt.detour }
-			if _, closed := c.ClosedPort(InstanceID{9}, tt.addr); closed != tt.want {
+			if _, closed := c.Internal().ClosedPort(InstanceID{9}, tt.addr); closed != tt.want {
 				t.Errorf("ClosedPort(%v) with the detour %v = %v, want %v", tt.addr, tt.detour, closed, tt.want)
 			}
 		}

@@ -17,13 +17,12 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
 
-// Move is called by the instance, and programs do not need it. It makes the cache listen at another address of this
-// host, for example after its address was removed. It keeps the entries and the port number. If that port is in use and
-// [Config].Bind names none, it chooses a free one. Open connections are closed, and the slaves reconnect. After an
-// error the cache still listens at the old address.
+// Move makes the cache listen at another address of this host, for example after its address was removed. It keeps the
+// entries and the port number. If that port is in use and [Config].Bind names none, it chooses a free one. Open
+// connections are closed, and the slaves reconnect. After an error the cache still listens at the old address.
 //
 // Gossip announces the new address to the peers, and [Cache.Addr] returns it.
-func (c *Cache) Move(at netip.Addr) error {
+func (c Internal) Move(at netip.Addr) error {
 	bind := netip.AddrPortFrom(at, c.Addr().Port())
 
 	c.mu.Lock()
@@ -53,26 +52,23 @@ func (c *Cache) Move(at netip.Addr) error {
 	return nil
 }
 
-// Advertised is called by the instance, and programs do not need it. It returns the address that other instances should
-// dial.
-func (c *Cache) Advertised() netip.AddrPort { return c.port.Zoned(c.port.Addr()) }
+// Advertised returns the address that other instances should dial.
+func (c Internal) Advertised() netip.AddrPort { return c.port.Zoned(c.port.Addr()) }
 
-// Advertise is called by the instance, and programs do not need it. It replaces [Config].Advertise, and announces the
-// new address by gossip.
-func (c *Cache) Advertise(at netip.AddrPort) {
+// Advertise replaces [Config].Advertise, and announces the new address by gossip.
+func (c Internal) Advertise(at netip.AddrPort) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.port.Advertise(at)
 	c.gossip.Restart()
 }
 
-// AcceptAt is called by the instance, and programs do not need it. It listens on an additional address of this host,
-// with the same port number, so that peers can stay connected when one of two networks fails. A peer dials this address
-// if its [Config].Detour callback returns it.
+// AcceptAt listens on an additional address of this host, with the same port number, so that peers can stay connected
+// when one of two networks fails. A peer dials this address if its [Config].Detour callback returns it.
 //
-// AcceptAt blocks until ctx ends or [Cache.Move] is called with the same address. It returns an error if it
+// AcceptAt blocks until ctx ends or [Internal.Move] is called with the same address. It returns an error if it
 // cannot listen.
-func (c *Cache) AcceptAt(ctx context.Context, at netip.Addr) error {
+func (c Internal) AcceptAt(ctx context.Context, at netip.Addr) error {
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", netip.AddrPortFrom(at, c.Addr().Port()).String())
 	if err != nil {
 		return fmt.Errorf("cache: cannot accept connections at %v: %w", at, err)

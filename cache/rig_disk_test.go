@@ -386,7 +386,7 @@ func partsOfBackup(h BackupHeader, entries []byte) [][]byte {
 }
 
 // readCopy reads a cache file from Config.Dir and passes every entry to the callback, oldest first. It also
-// recovers what it can from damaged files, such as those that [Cache.SetAside] lists.
+// recovers what it can from damaged files, such as those that [Internal.SetAside] lists.
 // If reading fails, it passes on the entries up to there, and then returns that error. It also ends with an error if
 // damage has cost the latest version of entries that were in flight. That error names them.
 func readCopy(file io.Reader, each func(cache string, e *Entry) error) error {

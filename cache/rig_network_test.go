@@ -435,7 +435,7 @@ func (x *gossipNode) roam(to byte) {
 	n.mu.Unlock()
 	x.host = n.host(to)
 	x.network.Store(x.host)
-	if err := x.Move(x.host.ip); err != nil {
+	if err := x.Internal().Move(x.host.ip); err != nil {
 		x.t.Fatal(err)
 	}
 }

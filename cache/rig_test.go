@@ -38,7 +38,7 @@ const (
 
 // instance is a cache under test. [openCache] returns one that does not run, and [start] one that runs on loopback.
 type instance struct {
-	*Cache
+	Internal
 	t *testing.T
 
 	// These fields are set by openCache.

@@ -102,5 +102,5 @@ func TestSlaveGreetingsOmitsSilentAndDisconnectedSlaves(t *testing.T) {
 		c.followers[f] = struct{}{}
 	}
 
-	wantKeysInAnyOrder(t, "SlaveGreetings", c.SlaveGreetings(), "connected")
+	wantKeysInAnyOrder(t, "SlaveGreetings", c.Internal().SlaveGreetings(), "connected")
 }

@@ -46,14 +46,14 @@ func TestSuccessorContactsNoPeerOnlyIfItHasTheWholeSealedLog(t *testing.T) {
 				}
 
 				elections := protocol.New(protocol.Config{Settings: &config.Settings{}})
-				n := &Node{cache: successor.Cache, protocol: elections}
+				n := &Node{cache: successor.Cache.Internal(), protocol: elections}
 				if got := n.pullLog(e); got != sealed {
 					t.Errorf("position after the pull = %v, want %v", got, sealed)
 				}
 
 				// When the new master contacts a peer, that peer promises to follow the new term. So a promise for the
 				// new epoch shows that the peer was contacted.
-				if pulled := master.Cache.Promised().Epoch == e.Epoch; pulled != c.wantPull {
+				if pulled := master.Cache.Internal().Promised().Epoch == e.Epoch; pulled != c.wantPull {
 					t.Errorf("contacted the peer = %v, want %v", pulled, c.wantPull)
 				}
 			})

@@ -53,7 +53,7 @@ func CheckReleases(ctx context.Context, s *config.Settings, caches []netip.AddrP
 	for _, at := range caches {
 		asking.Go(func() {
 			// The instance of this machine is no peer, because the restart replaces it.
-			a := askPeerAt(ctx, asker, at)
+			a := askPeerAt(ctx, asker.Internal(), at)
 			if err := a.Levels().Check(a.Instance); err != nil && a.Instance != s.Name {
 				mu.Lock()
 				defer mu.Unlock()

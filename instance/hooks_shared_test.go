@@ -158,7 +158,7 @@ func (w *sharedWorld) evict() {
 }
 
 func (w *sharedWorld) api() cacheapi.API {
-	return cacheapi.New(cacheapi.Config{Cache: w.master.cache, Ledger: w.master.ledger})
+	return cacheapi.New(cacheapi.Config{Cache: w.master.cache.Internal(), Ledger: w.master.ledger})
 }
 
 func (w *sharedWorld) put() {
@@ -234,7 +234,7 @@ func TestRemovalFreesAnIDForEachWorkflowThatHasCompletedIt(t *testing.T) {
 		}
 
 		const id = "o-5"
-		if _, isStored := w.master.mirror.Get(id); !isStored || len(w.master.cache.Archive().Find(id)) != 2 {
+		if _, isStored := w.master.mirror.Get(id); !isStored || len(w.master.cache.Internal().Archive().Find(id)) != 2 {
 			t.Fatalf("%s is not both in the cache and archived for each workflow", id)
 		}
 		w.must(w.api().Remove(t.Context(), cache.DefaultName, id))

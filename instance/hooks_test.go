@@ -129,7 +129,7 @@ func TestOpenResetsMirror(t *testing.T) {
 
 	// The instance does not run, so the test gives its ledger a lease.
 	var err error
-	n.mirror, err = mirror.New(mirror.Config{Cache: n.cache})
+	n.mirror, err = mirror.New(mirror.Config{Cache: n.cache.Cache})
 	if err != nil {
 		t.Fatal(err)
 	}

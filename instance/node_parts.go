@@ -74,7 +74,7 @@ type networkParts struct {
 
 // cacheParts hold this instance's copy of the replicated cache.
 type cacheParts struct {
-	cache           *cache.Cache               // the copy itself
+	cache           cache.Internal             // the copy itself
 	caches          cacheapi.API               // answers the API's requests for entries
 	cacheAddr       atomic.Pointer[netip.Addr] // address at which the cache listens; nil if the settings name one
 	cacheCannotMove atomic.Bool                // whether the cache cannot listen at its interface's new address yet

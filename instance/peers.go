@@ -63,7 +63,7 @@ func (n *Node) about() peerinfo.Answer {
 }
 
 // askPeerAt requests the report of the peer whose cache has the address. The result is zero if none arrives.
-func askPeerAt(ctx context.Context, c *cache.Cache, at netip.AddrPort) peerinfo.Answer {
+func askPeerAt(ctx context.Context, c cache.Internal, at netip.AddrPort) peerinfo.Answer {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 

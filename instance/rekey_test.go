@@ -264,7 +264,7 @@ func TestRotation(t *testing.T) {
 		t.Fatal(err)
 	}
 	reign := cache.Reign{Epoch: 1, Instance: cache.InstanceID(all[0].id)}
-	runs(all[0].cache)
+	runs(all[0].cache.Cache)
 	runs(fresh)
 	if err := all[0].cache.Promote(reign); err != nil {
 		t.Fatal(err)

@@ -65,7 +65,7 @@ func TestStrandedMessageIsListedByEachMasterUntilItIsCleared(t *testing.T) {
 func TestStrandedMessageStaysListedIfItsNextAttemptIsRefused(t *testing.T) {
 	a := start(t, "a", func(cfg *cache.Config) { cfg.MaxInFlight = 1 })
 	a.promote(t, 1)
-	must(t, a.cache.AwaitSlaves(t.Context())) // Until then, each listing searches the cache again.
+	must(t, a.cache.Internal().AwaitSlaves(t.Context())) // Until then, each listing searches the cache again.
 	a.strand(t, "o-1")
 	a.report(t, "takes-the-room", beginAgain)
 	a.wantStranded(t, "o-1")
@@ -83,7 +83,7 @@ func TestStrandedMessageIsListedInACacheWithoutReplication(t *testing.T) {
 		cfg.Caches = []cache.Spec{{Name: cache.DefaultName, Eternal: true, LocalPuts: true, LocalUpdates: true}}
 	})
 	a.promote(t, 1)
-	must(t, a.cache.AwaitSlaves(t.Context()))
+	must(t, a.cache.Internal().AwaitSlaves(t.Context()))
 	a.wantStranded(t) // This is the term's only search.
 
 	a.strand(t, "o-1")

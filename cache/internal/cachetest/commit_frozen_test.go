@@ -117,7 +117,7 @@ func TestSlavesDoNotAllPauseIfTheMasterNeedsNoVoteOfTheirs(t *testing.T) {
 			withQuietCluster(t, Link{}, slowSync, func(t *testing.T, m *commitModel) {
 				m.master.volume.set(0, false)
 				voters.Seq = m.seq + 1
-				m.master.cache.SetVoters(voters)
+				m.master.cache.Internal().SetVoters(voters)
 
 				for range 10 {
 					time.Sleep(slowSync + time.Millisecond)

@@ -185,7 +185,7 @@ func (m *commitModel) recover() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	if err := m.master.cache.AwaitTerm(ctx); err != nil {
+	if err := m.master.cache.Internal().AwaitTerm(ctx); err != nil {
 		m.t.Errorf("nothing is committed after the last fault: %v", err)
 	}
 	time.Sleep(300 * time.Millisecond)
@@ -247,10 +247,10 @@ func (m *commitModel) cutFromMaster(p *member) {
 	m.logf("%s is cut from the master", p.name)
 	m.fabric.sever(p.name, m.master.name)
 	for _, q := range m.near(p) {
-		p.cache.Expect(q.cache.Instance(), q.cache.Addr())
+		p.cache.Internal().Expect(q.cache.Instance(), q.cache.Addr())
 	}
 	p.depose()
-	p.cache.FollowRelayed(m.term)
+	p.cache.Internal().FollowRelayed(m.term)
 	if awaitPull(p.cache, m.check) {
 		m.note("pulls from peers")
 	}
@@ -419,7 +419,7 @@ func (m *commitModel) setVoters(master *member) {
 			v.Slaves[p.cache.Instance()] = p.votes
 		}
 	}
-	master.cache.SetVoters(v)
+	master.cache.Internal().SetVoters(v)
 }
 
 // near returns the other running members that p can reach.
@@ -454,7 +454,9 @@ func (m *commitModel) elect(p *member) bool {
 	}
 	m.epoch++
 	pos, err := p.cache.Barrier(context.Background(), m.epoch, addrs)
-	uncovered := func(q *member) bool { return q.cache.Promised().Epoch != m.epoch || pos.Less(q.cache.Pos()) }
+	uncovered := func(q *member) bool {
+		return q.cache.Internal().Promised().Epoch != m.epoch || pos.Less(q.cache.Pos())
+	}
 	if err != nil || slices.ContainsFunc(asked, uncovered) {
 		m.logf("%s has no proof for epoch %d: %v", p.name, m.epoch, err)
 		return false
@@ -522,7 +524,7 @@ func (m *commitModel) serve(p *member) {
 	p.depose = cancel
 	c, named, async := p.cache, p.named, p.async
 	m.clients.Go(func() {
-		if c.AwaitTerm(ctx) != nil {
+		if c.Internal().AwaitTerm(ctx) != nil {
 			return
 		}
 		m.clients.Go(func() { m.write(ctx, c, named, "puts") })

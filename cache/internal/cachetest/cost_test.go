@@ -65,7 +65,7 @@ func withMeteredPair(t *testing.T, story func(p *meteredPair)) {
 		}
 		p.master, p.slave = open("a", &p.masterSyncs, &p.masterClock), open("b", &p.slaveSyncs, &p.slavesClock)
 		term := cache.Reign{Epoch: 1, Instance: p.master.Instance()}
-		p.master.SetVoters(cache.Voters{
+		p.master.Internal().SetVoters(cache.Voters{
 			Seq: 1, Quorum: 2, Own: 1, Slaves: map[cache.InstanceID]int{p.slave.Instance(): 1},
 		})
 		p.must(p.master.Promote(term))

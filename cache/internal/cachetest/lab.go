@@ -431,7 +431,7 @@ func (l *Lab) Near(i *Instance) []*Instance {
 func (l *Lab) introduce() {
 	for _, i := range l.Alive() {
 		for _, p := range l.Near(i) {
-			i.Cache.Expect(p.ID, p.Addr)
+			i.Cache.Internal().Expect(p.ID, p.Addr)
 		}
 	}
 }

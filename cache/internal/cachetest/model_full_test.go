@@ -208,7 +208,7 @@ func (h *fullHistory) elect(c *fullCopy) {
 
 // settle waits until the master has enforced its limits, and all copies have its log.
 func (h *fullHistory) settle() {
-	lags := func(c *fullCopy) bool { return c.Pos() != h.master.Pos() || !c.CaughtUp() }
+	lags := func(c *fullCopy) bool { return c.Pos() != h.master.Pos() || !c.Internal().CaughtUp() }
 	for range 30 {
 		time.Sleep(time.Second)
 		synctest.Wait()
@@ -231,7 +231,7 @@ func (h *fullHistory) successor() *fullCopy {
 // work makes random writes. Their values grow and shrink, so that entries have unused capacity.
 func (h *fullHistory) work(writes int) {
 	if h.seed&seedHasArchive != 0 {
-		h.must(h.master.Archive().Promise("orders", time.Hour, 0))
+		h.must(h.master.Internal().Archive().Promise("orders", time.Hour, 0))
 	}
 
 	for range writes {
@@ -306,7 +306,7 @@ func (h *fullHistory) pullFromPeer() {
 	for _, c := range h.copies {
 		for _, peer := range h.copies {
 			if peer != c {
-				c.Expect(peer.Instance(), peer.Addr())
+				c.Internal().Expect(peer.Instance(), peer.Addr())
 			}
 		}
 	}
@@ -379,7 +379,7 @@ func (h *fullHistory) keysOf(c *fullCopy) []string {
 	}
 
 	for n := range h.orders {
-		if id := fmt.Sprint("o-", n+1); len(c.Archive().Find(id)) > 0 {
+		if id := fmt.Sprint("o-", n+1); len(c.Internal().Archive().Find(id)) > 0 {
 			keys = append(keys, "archived "+id)
 			h.count["full caches: archived ids"]++
 		}

@@ -262,7 +262,7 @@ func (h *pairHistory) checkMeeting(ofMaster, ofOther pairChanges) {
 func (h *pairHistory) checkOrders() {
 	for _, id := range h.done {
 		e, hasRecord := h.master.named.Get(id)
-		isArchived := len(h.master.Archive().Find(id)) > 0
+		isArchived := len(h.master.Internal().Archive().Find(id)) > 0
 		if (hasRecord && e.InFlight) || (!hasRecord && !isArchived) {
 			h.failf("the done order %s has record = %v, in flight = %v, archived = %v; want it done",
 				id, hasRecord, e.InFlight, isArchived)

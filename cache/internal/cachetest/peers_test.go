@@ -16,7 +16,7 @@ import (
 
 // knows reports whether p is a member of i's gossip.
 func knows(i, p *Instance) bool {
-	addr, _ := i.Cache.ClosedPort(p.ID, netip.AddrPort{})
+	addr, _ := i.Cache.Internal().ClosedPort(p.ID, netip.AddrPort{})
 	return addr.IsValid()
 }
 
@@ -74,10 +74,10 @@ func TestClosedPort(t *testing.T) {
 		peers := m.c.Cache
 		askAfter := func(pause time.Duration) {
 			time.Sleep(pause)
-			<-m.c.Cache.Ask(ctx, cachetypes.Question{})
+			<-m.c.Cache.Internal().Ask(ctx, cachetypes.Question{})
 		}
 		expect := func(when string, p *Instance, want bool) {
-			if at, closed := peers.ClosedPort(p.ID, netip.AddrPort{}); closed != want || at != p.Addr {
+			if at, closed := peers.Internal().ClosedPort(p.ID, netip.AddrPort{}); closed != want || at != p.Addr {
 				m.t.Errorf("%s, the port of %s at %v counts as closed: %v", when, p.Name, at, closed)
 			}
 		}
@@ -88,7 +88,7 @@ func TestClosedPort(t *testing.T) {
 		askAfter(10 * time.Second)
 		expect("behind a firewall", m.b, true)
 		expect("without a firewall", m.d, false)
-		peers.Expect(m.b.ID, m.b.Addr)
+		peers.Internal().Expect(m.b.ID, m.b.Addr)
 		expect("just after the machine's return", m.b, false)
 		askAfter(0)
 		askAfter(10 * time.Second)

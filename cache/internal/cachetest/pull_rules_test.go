@@ -24,7 +24,7 @@ var pullRules = []struct {
 		d := m.restart(m.d)
 		m.sever(m.c, m.a)
 		time.Sleep(8 * time.Second)
-		return d.Cache.Promised() != cache.Reign{}
+		return d.Cache.Internal().Promised() != cache.Reign{}
 	}},
 	{pullrule.SameTerm, "the slave gets records of a deposed master", nil, func(m mesh, _ pullrule.Rule) bool {
 		m.sever(m.d, m.a, m.b, m.c)
@@ -66,9 +66,9 @@ var pullRules = []struct {
 	{pullrule.NotInSync, "a copy becomes intact without the master", nil, func(m mesh, off pullrule.Rule) bool {
 		c := m.restart(m.c)
 		c.host.ruleOff.Store(off)
-		c.Cache.FollowRelayed(cache.Reign{Epoch: 1, Instance: m.a.ID})
+		c.Cache.Internal().FollowRelayed(cache.Reign{Epoch: 1, Instance: m.a.ID})
 		m.awaitLevel(c, m.a, 10*time.Second)
-		return c.Cache.Integrity().Intact || c.Cache.CaughtUp()
+		return c.Cache.Integrity().Intact || c.Cache.Internal().CaughtUp()
 	}},
 	{pullrule.StaysSure, "the slave forgets that it was in sync", nil, func(m mesh, _ pullrule.Rule) bool {
 		m.sever(m.c, m.a)

@@ -156,8 +156,8 @@ func TestPullNeedsAnAddressOrARelayedMaster(t *testing.T) {
 	report(t, onMesh(t, nil, func(m mesh) {
 		fill(m.t, m.a, "sync", 10, 100)
 		c, d := m.restart(m.c), m.restart(m.d)
-		c.Cache.FollowRelayed(cache.Reign{Epoch: 1, Instance: m.a.ID})
-		m.b.Cache.FollowRelayed(cache.Reign{Epoch: 1, Instance: m.a.ID})
+		c.Cache.Internal().FollowRelayed(cache.Reign{Epoch: 1, Instance: m.a.ID})
+		m.b.Cache.Internal().FollowRelayed(cache.Reign{Epoch: 1, Instance: m.a.ID})
 		d.Cache.Follow(m.a.term.of, netip.AddrPort{})
 		time.Sleep(10 * time.Second)
 		m.awaitLevel(c, m.a, time.Second)

@@ -48,7 +48,7 @@ func openCache(t *testing.T, name string, change func(*cache.Config)) API {
 		Runs: func(string) bool { return false },
 
 		TrustedSince: func() uint64 { return 0 },
-		Cache:        c,
+		Cache:        c.Internal(),
 		Status:       func() admin.Status { return admin.Status{} },
 		Loss:         func() string { return "" },
 	})

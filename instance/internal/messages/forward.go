@@ -91,7 +91,7 @@ type outcome struct {
 // Forwarder is an [API] whose changes work on any instance.
 type Forwarder struct {
 	*API
-	// Call sends a request to the master, as [cache.Cache.Call] does.
+	// Call sends a request to the master, as [cache.Internal.Call] does.
 	Call func(ctx context.Context, request []byte) ([]byte, error)
 	Log  zerolog.Logger
 }

@@ -64,7 +64,7 @@ func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 	m.profiler, err = profiler.New(profiler.Config{Plugins: []profiler.Plugin{hooks}, Payload: true})
 	m.must(err)
 	engine := runs.New(runs.Config{
-		Cache: c, Entries: defaultCache(c), Instance: "a", Master: yes, Other: func() string { return "" },
+		Cache: c.Internal(), Entries: defaultCache(c), Instance: "a", Master: yes, Other: func() string { return "" },
 	})
 	m.engine = engine
 	records := hooks.Deliveries().(ledger.Keeper).Ledger()
@@ -82,16 +82,17 @@ func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 
 		MasterConsumers: func() notices.Consumers { return m.cfg.Notices.Consumers() },
 
-		Cache: c, Mirror: hooks, Status: func() admin.Status { return admin.Status{} },
+		Cache: c.Internal(), Mirror: hooks, Status: func() admin.Status { return admin.Status{} },
 	})
 	m.must(err)
 	onSlave := m.cfg
-	onSlave.Cache = slave
+	onSlave.Cache = slave.Internal()
 	onSlave.Mirror, err = mirror.New(mirror.Config{Cache: slave, Instance: "b"})
 	m.must(err)
 	onSlave.Ledger = onSlave.Mirror.Deliveries().(ledger.Keeper).Ledger()
 	onSlave.Notices = new(notices.Board)
-	m.slave, err = newAPI(runs.New(runs.Config{Cache: slave, Entries: defaultCache(slave), Instance: "b"}), onSlave)
+	slaveEngine := runs.New(runs.Config{Cache: slave.Internal(), Entries: defaultCache(slave), Instance: "b"})
+	m.slave, err = newAPI(slaveEngine, onSlave)
 	m.must(err)
 	var running sync.WaitGroup
 	running.Go(func() { _ = c.Run(t.Context()) })
@@ -116,7 +117,8 @@ func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 func newAPI(engine *runs.Engine, cfg Config) (*API, error) {
 	cfg.Engine = engine
 	cfg.Leads = engine.Leads
-	cfg.Runs = workflows.Runs{Engine: engine, Cache: cfg.Cache, Entries: defaultCache(cfg.Cache), Target: cfg.Target}
+	entries := defaultCache(cfg.Cache.Cache)
+	cfg.Runs = workflows.Runs{Engine: engine, Cache: cfg.Cache, Entries: entries, Target: cfg.Target}
 	return New(cfg)
 }
 

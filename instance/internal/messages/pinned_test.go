@@ -100,11 +100,11 @@ func loneMasterWith(t *testing.T, entries []pinnedEntry) *API {
 
 	hooks, err := mirror.New(mirror.Config{Cache: c, Instance: "a"})
 	check(t, err)
-	engine := runs.New(runs.Config{Cache: c, Entries: defaultCache(c), Instance: "a"})
+	engine := runs.New(runs.Config{Cache: c.Internal(), Entries: defaultCache(c), Instance: "a"})
 	records := hooks.Deliveries().(ledger.Keeper).Ledger()
 	board := new(notices.Board)
 	a, err := newAPI(engine, Config{
-		Cache:           c,
+		Cache:           c.Internal(),
 		Mirror:          hooks,
 		Ledger:          records,
 		Status:          func() admin.Status { return admin.Status{} },

@@ -15,7 +15,7 @@ import (
 // Runs implements [kinds.Runs].
 type Runs struct {
 	Engine  *runs.Engine
-	Cache   *cache.Cache
+	Cache   cache.Internal
 	Entries *cache.Named // the default cache, which has the runs
 	Target  shell.Target // the cluster on which advised commands act
 }

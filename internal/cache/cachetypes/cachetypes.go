@@ -17,7 +17,7 @@ var (
 	ErrClosed    = errors.New("cache: closed")
 )
 
-// ErrNoCalls is returned by cache.Cache.Call if the master does not serve calls.
+// ErrNoCalls is returned by cache.Internal.Call if the master does not serve calls.
 var ErrNoCalls = errors.New("cache: the master accepts no request of a slave; set failover.key")
 
 // LogTerm is the part of the log that one master has written.

@@ -7,7 +7,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 )
 
-// Cache is the part of cache.Cache that the engine uses.
+// Cache is the part of cache.Internal that the engine uses.
 type Cache interface {
 	Archive() archive.Store
 	Call(ctx context.Context, request []byte) (answer []byte, err error)

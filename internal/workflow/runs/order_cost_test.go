@@ -214,7 +214,7 @@ func measureRate(b *testing.B, commit time.Duration, keys int) {
 		b.StopTimer()
 		l := newBacklog(b, runs, keys)
 		ctx, stopCommits := context.WithCancel(b.Context())
-		l.store.awaitCommit = commitEvery(ctx, l.cache(), commit)
+		l.store.awaitCommit = commitEvery(ctx, l.cache().Cache, commit)
 		l.takeOver()
 		b.StartTimer()
 

@@ -14,7 +14,7 @@ func newOn(c *cache.Cache, cfg Config) *Engine {
 		panic(err)
 	}
 
-	cfg.Cache = c
+	cfg.Cache = c.Internal()
 	cfg.Entries = entries
 	cfg.Spec = func() Spec {
 		s := entries.Spec()
@@ -23,7 +23,7 @@ func newOn(c *cache.Cache, cfg Config) *Engine {
 	return New(cfg)
 }
 
-func (e *Engine) cache() *cache.Cache   { return e.cfg.Cache.(*cache.Cache) }
+func (e *Engine) cache() cache.Internal { return e.cfg.Cache.(cache.Internal) }
 func (e *Engine) entries() *cache.Named { return e.cfg.Entries.(*cache.Named) }
 
 // plugins returns the value of Config.Spans that reports to a real profiler.

@@ -48,7 +48,7 @@ func writeBackup(t *testing.T) string {
 		must(t, err)
 	}
 	var backup bytes.Buffer
-	must(t, c.Backup(t.Context(), &backup, 1))
+	must(t, c.Internal().Backup(t.Context(), &backup, 1))
 	path := filepath.Join(t.TempDir(), "backup")
 	must(t, os.WriteFile(path, backup.Bytes(), 0o400))
 	return path

@@ -114,7 +114,7 @@ func fileOfSteps(t *testing.T, key string, values ...[]byte) (file []byte, log a
 		must(t, err)
 		must(t, c.HeldOrAlone(ctx, at))
 		if i == 0 {
-			log = admin.CacheStats{Terms: c.Terms(), Seq: at.N}
+			log = admin.CacheStats{Terms: c.Internal().Terms(), Seq: at.N}
 		}
 	}
 	stop()
