@@ -30,7 +30,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/internal/network/mcast"
 	"github.com/interlok-ha/interlok-ha/internal/service/workload"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/runs"
 	"github.com/interlok-ha/interlok-ha/listen"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -97,7 +96,7 @@ type messageParts struct {
 	ledger     *ledger.Ledger     // decides whether a message or an effect runs, or is skipped
 	mirror     *mirror.Mirror     // stores the ledger's records in the cache
 	isRecorded bool               // whether the settings name the plugin failover
-	runs       *runs.Engine       // the runs of durable workflows
+	runs       runEngine          // the runs of durable workflows
 	messages   *messages.API      // answers the API's requests for messages
 	notices    *notices.Board     // the warnings that the service's hooks have raised
 	metrics    *metrics.Plugin    // counts the steps for /metrics

@@ -10,7 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/workflow/testkit"
 )
 
-// openTestCache is a [testkit.OpenCache]. The command interlok-ha has the same function, so change both.
+// openTestCache is a [testkit.OpenCache]. The subcommand test-engine has the same function, so change both.
 func openTestCache() (testkit.LoneCache, error) {
 	began := time.Now()
 	c, err := cache.Open(cache.Config{

@@ -1,11 +1,20 @@
 package adminserver
 
-import "github.com/interlok-ha/interlok-ha/internal/workflow/flowserver"
+import "github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 
-// flowRoutes returns the routes of durable workflows, which share the limits of the listener.
+// Flows serves the durable workflows.
+type Flows interface {
+	// Routes returns the handlers of its POST requests by their paths. They share the limits of the listener for
+	// requests that wait for a commit, for streams, and for lists.
+	Routes(writes, streams, lists *apihttp.Semaphore) map[string]apihttp.Handler
+}
+
 func (a *api) flowRoutes() (all []route) {
-	cfg := flowserver.Config{Engine: a.Flows, Writes: a.waits, Streams: a.streams, Lists: a.lists, Log: a.Log}
-	for path, h := range flowserver.Routes(cfg) {
+	if a.Flows == nil {
+		return nil
+	}
+
+	for path, h := range a.Flows.Routes(a.waits, a.streams, a.lists) {
 		all = append(all, route{"POST", path, h})
 	}
 	return all

@@ -8,11 +8,17 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowserver"
 )
 
 // fakeFlows agrees to everything. The conformance tests of package flow try the routes with the real engine.
 type fakeFlows struct{}
+
+func (f fakeFlows) Routes(writes, streams, lists *apihttp.Semaphore) map[string]apihttp.Handler {
+	return flowserver.Routes(flowserver.Config{Engine: f, Writes: writes, Streams: streams, Lists: lists})
+}
 
 func (fakeFlows) Start(context.Context, flowapi.Run) error { return nil }
 

@@ -803,7 +803,7 @@ func described(doc object) map[string][]string {
 // Each route is in the document with its methods, and nothing else is.
 func TestOpenAPIRoutes(t *testing.T) {
 	want, got := described(parsed(t)), map[string][]string{}
-	for _, r := range newAPI(Config{Node: newFakeNode(), Caches: newFakeCaches()}, nil).routes() {
+	for _, r := range newAPI(Config{Node: newFakeNode(), Caches: newFakeCaches(), Flows: fakeFlows{}}, nil).routes() {
 		path := strings.NewReplacer("{$}", "", "...}", "}").Replace(r.path)
 		got[path] = append(got[path], r.method)
 		if r.method == "GET" {

@@ -15,7 +15,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/promtext"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // Limits of the API's servers.
@@ -37,7 +36,7 @@ type Config struct {
 	// Steps records the steps from POST /v1/steps. It is nil if the instance accepts none.
 	Steps Steps
 	// Flows runs the workflows of /v1/flow/. It may be nil.
-	Flows flowapi.Engine
+	Flows Flows
 	// Messages answers the requests to /v1/messages. It may be nil.
 	Messages Messages
 	// SocketPath is the path of the Unix socket. The server creates its folder if necessary.

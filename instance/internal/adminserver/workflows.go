@@ -7,7 +7,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
-	"github.com/interlok-ha/interlok-ha/internal/workflow/flowserver"
 )
 
 // workflowLister is a [Messages] that can count runs. If reuse is true, it may return an earlier count.
@@ -24,7 +23,7 @@ func (a *api) listWorkflows(_ http.ResponseWriter, r *http.Request) (any, error)
 
 	lister, ok := a.Messages.(workflowLister)
 	if !ok {
-		return nil, flowserver.ErrNoWorkflows
+		return nil, &admin.Error{Kind: admin.KindUnknown, Detail: "this instance counts no workflows"}
 	}
 	return lister.Workflows(r.Context(), *reuse)
 }

@@ -19,7 +19,6 @@ import (
 
 // Config has what the routes of one listener need.
 type Config struct {
-	// Engine is nil if the instance runs no workflows.
 	Engine flowapi.Engine
 	// Writes and Streams limit the requests that hold a connection of the listener while they wait for a commit, or for
 	// tasks. Lists limits the calls that read all runs. Each may be nil.
@@ -61,8 +60,8 @@ var operations = map[flowline.Op]operation{
 	flowline.Cancel: method(flowapi.Console.CancelOnce),
 }
 
-// ErrNoWorkflows is the answer of an instance without an engine.
-var ErrNoWorkflows = &admin.Error{Kind: admin.KindUnknown, Detail: "this instance runs no workflows"}
+// errNoWorkflows is the answer if the engine lacks the method for a call.
+var errNoWorkflows = &admin.Error{Kind: admin.KindUnknown, Detail: "this instance runs no workflows"}
 
 // decode decodes the body of a call.
 func decode[T any](c call) (body T, _ error) {
@@ -80,7 +79,7 @@ func method[Engine, In, Out any](f func(Engine, context.Context, In) (Out, error
 	return func(ctx context.Context, cfg *Config, c call) (any, error) {
 		engine, ok := cfg.Engine.(Engine)
 		if !ok {
-			return nil, ErrNoWorkflows
+			return nil, errNoWorkflows
 		}
 
 		in, err := decode[In](c)

@@ -34,10 +34,6 @@ func Routes(cfg Config) map[string]apihttp.Handler {
 // route returns the handler that carries out an operation.
 func (cfg *Config) route(op flowline.Op) apihttp.Handler {
 	return func(w http.ResponseWriter, r *http.Request) (any, error) {
-		if cfg.Engine == nil {
-			return nil, ErrNoWorkflows
-		}
-
 		timeout, body, err := apihttp.ReadWriteRequest(w, r, new(flag.FlagSet), flowline.MaxCall)
 		if err != nil {
 			return nil, err

@@ -28,7 +28,7 @@ func (cfg *Config) withUpgrade(h apihttp.Handler) apihttp.Handler {
 	cfg.upgrades = apihttp.NewSemaphore(maxStreams, admin.KindBusy)
 	upgrade := cfg.upgrades.Limit(cfg.upgrade)
 	return func(w http.ResponseWriter, r *http.Request) (any, error) {
-		if cfg.Engine != nil && apihttp.OpensStream(r, flowline.Protocol) {
+		if apihttp.OpensStream(r, flowline.Protocol) {
 			return upgrade(w, r)
 		}
 		return h(w, r)

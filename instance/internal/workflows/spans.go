@@ -1,4 +1,4 @@
-package instance
+package workflows
 
 import (
 	"context"
@@ -23,8 +23,8 @@ type spanName struct {
 }
 
 // newRunSpans returns the source of the spans of a new term.
-func (n *Node) newRunSpans() runs.SpanSource {
-	return runSpans{profiler: n.profiler, steps: map[spanName]*profiler.Step{}}.begin
+func newRunSpans(p *profiler.Profiler) runs.SpanSource {
+	return runSpans{profiler: p, steps: map[spanName]*profiler.Step{}}.begin
 }
 
 // begin is a [runs.SpanSource].
