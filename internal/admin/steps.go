@@ -106,8 +106,3 @@ type StepsFence struct {
 	// response. The message must be published within that time.
 	ForMs int64 `json:"forMs"`
 }
-
-// SetPayload sets the payload, which may contain any bytes.
-func (s *Step) SetPayload(b []byte) {
-	s.Payload, s.PayloadEncoding = EncodeKey(string(b))
-}
