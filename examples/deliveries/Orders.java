@@ -95,7 +95,7 @@ class Attempt {
      */
     String deliver(String workflow, String id, String content, Work<Attempt> handler) throws Exception {
         String message = "\"workflow\":" + quote(workflow) + ",\"id\":" + quote(id);
-        String begun = post("begin", message + ",\"content\":" + quote(content));
+        String begun = post("begin", message + ",\"awaitSignal\":true,\"content\":" + quote(content));
         if (!field(begun, "state").equals("run")) {
             return resultOf(begun, field(begun, "value"));
         }

@@ -101,7 +101,7 @@ handle() {
 deliver() {
 	local attempt answer receipt
 	attempt=$(</proc/sys/kernel/random/uuid)
-	answer=$(post begin 'workflow: "orders", $id' --arg id "$1") || return
+	answer=$(post begin 'workflow: "orders", $id, awaitSignal: true' --arg id "$1") || return
 	case $(jq -r .state <<<"$answer") in
 	busy) return 1 ;;
 	completed) echo "$1 was done: $(jq -r .value <<<"$answer")"; return ;;

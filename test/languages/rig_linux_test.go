@@ -25,6 +25,12 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
+	if len(os.Args) == 2 && os.Args[1] == scriptsCommand {
+		if err := serveScripts(); err != nil {
+			fmt.Println(err)
+		}
+		return
+	}
 	os.Exit(lab.Main(m, system.Wanted()))
 }
 
