@@ -35,5 +35,5 @@ func OpenTestCache() (testkit.LoneCache, error) {
 	if err != nil {
 		return testkit.LoneCache{}, errors.Join(err, c.Close())
 	}
-	return testkit.LoneCache{Cache: c, Entries: entries, Close: c.Close}, nil
+	return testkit.LoneCache{Cache: c.Internal(), Entries: entries, Close: c.Close}, nil
 }
