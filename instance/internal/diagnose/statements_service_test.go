@@ -66,6 +66,11 @@ func TestStatementsOnTheWork(t *testing.T) {
 		{"keeps crashing", when{peerService("m", announce.ServiceCrashes)}, unless{peerSilent("m")}},
 		{"reports that runs", when{peerService("m", announce.ServiceWorkflow)}, unless{peerSilent("m")}},
 		{
+			"has not left standby",
+			when{asMaster, declaring(admin.DeclaredStarted, ""), func(f *Facts) { f.WaitNotCalled = true }},
+			unless{declaring(admin.DeclaredStarting, "")},
+		},
+		{
 			"would outlive",
 			when{asMaster, lasting(time.Hour), func(f *Facts) { f.EmptyCgroup = "/x" }},
 			unless{func(f *Facts) { f.RoleSince = f.Now }},
