@@ -13,7 +13,7 @@ import (
 
 // Config has what the engine needs of its instance.
 type Config struct {
-	Cache    *cache.Cache
+	Cache    cache.Internal
 	Profiler *profiler.Profiler
 	// Engine has the other settings. New sets its fields Cache, Entries, Spec and Spans.
 	Engine runs.Config
@@ -34,7 +34,7 @@ func New(cfg Config) (*Engine, error) {
 	}
 
 	settings := cfg.Engine
-	settings.Cache = cfg.Cache.Internal()
+	settings.Cache = cfg.Cache
 	settings.Entries = entries
 	settings.Spans = func() runs.SpanSource { return newRunSpans(cfg.Profiler) }
 	settings.Spec = func() runs.Spec {
@@ -43,7 +43,7 @@ func New(cfg Config) (*Engine, error) {
 	}
 
 	engine := runs.New(settings)
-	kind := Runs{Engine: engine, Cache: cfg.Cache.Internal(), Entries: entries, Target: settings.Target}
+	kind := Runs{Engine: engine, Cache: cfg.Cache, Entries: entries, Target: settings.Target}
 	return &Engine{Engine: engine, kind: kind, log: settings.Log}, nil
 }
 
