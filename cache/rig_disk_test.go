@@ -19,10 +19,10 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/interlok-ha/interlok-ha/cache/internal/fileio"
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
 	"github.com/interlok-ha/interlok-ha/cache/internal/port"
+	"github.com/interlok-ha/interlok-ha/internal/cache/fileio"
 )
 
 var errBrokenDisk = errors.New("the disk is broken")

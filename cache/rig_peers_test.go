@@ -19,8 +19,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
-	"github.com/interlok-ha/interlok-ha/cache/internal/pullrule"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+	"github.com/interlok-ha/interlok-ha/internal/cache/pullrule"
 )
 
 // peerStep is one action of a scripted peer. It runs when the cache has read all earlier bytes, and waits for more.

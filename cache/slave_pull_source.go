@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/gossip"
-	"github.com/interlok-ha/interlok-ha/cache/internal/pullrule"
+	"github.com/interlok-ha/interlok-ha/internal/cache/pullrule"
 )
 
 // sourceIdleTimeout is how long the peer from which a slave pulls may have no new records before the slave asks other

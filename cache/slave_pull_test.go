@@ -16,7 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/gossip"
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
 	"github.com/interlok-ha/interlok-ha/cache/internal/port"
-	"github.com/interlok-ha/interlok-ha/cache/internal/pullrule"
+	"github.com/interlok-ha/interlok-ha/internal/cache/pullrule"
 )
 
 // idleSlave returns a cache that follows a master.

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/instance/internal/adminserver"
 	"github.com/interlok-ha/interlok-ha/instance/internal/cacheapi"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
 )
 
 // A slave that is asked to pass an order on says at once what the master would:

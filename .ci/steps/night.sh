@@ -17,7 +17,7 @@ step_sim() {
 
 # Random schedules of the cache, and random programs of hooks. The steps simulators and test run fewer.
 step_cachemodel() {
-	go test -count=1 -timeout=6h ./cache/internal/cachetest -run 'TestModel$' \
+	go test -count=1 -timeout=6h ./test/cachetest -run 'TestModel$' \
 		-schedules="$(day_night 150 100000)" -seed="$FIRST_SEED"
 }
 step_hooksmodel() {

@@ -23,15 +23,15 @@ bash .ci/run java
 
 func TestJavaIsDueIfTheClientOrItsRoutesHaveChanged(t *testing.T) {
 	for changed, want := range map[string]string{
-		"clients/java/src/Client.java":       "ok",
-		"test/java/java_linux_test.go":       "ok",
-		"internal/admin/steps.go":            "ok",
-		"instance/internal/steps/steps.go":   "ok",
-		"internal/message/ledger/ledger.go":  "ok",
-		"instance/internal/adminserver/a.go": "ok",
-		"internal/admin/steps_test.go":       "not due",
-		"clients/java/README.md":             "not due",
-		"flow/items.go":                      "not due",
+		"clients/java/src/Client.java":      "ok",
+		"test/java/java_linux_test.go":      "ok",
+		"internal/admin/steps.go":           "ok",
+		"instance/internal/steps/steps.go":  "ok",
+		"internal/message/ledger/ledger.go": "ok",
+		"internal/admin/adminserver/a.go":   "ok",
+		"internal/admin/steps_test.go":      "not due",
+		"clients/java/README.md":            "not due",
+		"flow/items.go":                     "not due",
 	} {
 		t.Run(changed, func(t *testing.T) {
 			cmd := exec.Command("bash", "-ec", javaAfterChange, "bash", changed)

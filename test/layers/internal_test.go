@@ -50,6 +50,13 @@ func TestInternalImportsNoPublicPackage(t *testing.T) {
 	}
 }
 
+// neededByOtherTests has the packages that the product uses in one top folder, and the tests in another.
+var neededByOtherTests = []string{
+	"internal/admin/adminserver", // The tests of the command line serve a fake instance with it.
+	"internal/cache/fileio",      // The tests in test/cachetest intercept its syncs,
+	"internal/cache/pullrule",    // and switch these rules off.
+}
+
 // A package that only one top folder uses lies below that folder.
 func TestPackagesInInternalAreShared(t *testing.T) {
 	importers := map[string][]string{}
@@ -60,7 +67,7 @@ func TestPackagesInInternalAreShared(t *testing.T) {
 	}
 
 	for dir := range importers {
-		if !under(dir, "internal") || isOutside(dir) {
+		if !under(dir, "internal") || isOutside(dir) || slices.Contains(neededByOtherTests, dir) {
 			continue
 		}
 

@@ -1,6 +1,5 @@
 package manual
 
-
 import (
 	"encoding/json"
 	"fmt"
@@ -88,7 +87,7 @@ const introduction = "# HTTP API\n\n" +
 	"Each instance serves the API on its Unix socket, and over TCP if `failover.admin.listen` is set. " +
 	"[monitor.md](../monitor.md#the-http-api) has examples.\n\n" +
 	"This page lists the [routes](#routes), the [errors](#errors) and [some JSON types](#types). The other types are " +
-	"in [openapi.json](../../instance/internal/adminserver/openapi.json), which each instance serves at " +
+	"in [openapi.json](../../internal/admin/adminserver/openapi.json), which each instance serves at " +
 	"`/v1/openapi.json`. The Go packages [admin](../../internal/admin) and " +
 	"[flowapi](../../internal/workflow/flowapi) explain the fields: try `go doc ./internal/admin Status`. Later " +
 	"releases may add fields to the answers. A parameter that several routes share is explained only at the first " +
@@ -101,11 +100,11 @@ const introduction = "# HTTP API\n\n" +
 	"[only codes, counts and names](../../SECURITY.md#what-a-stranger-reads) |\n" +
 	"| token | a caller with the API token, which is in `failover.admin.token.file` |\n"
 
-// TestReference describes the HTTP API by instance/internal/adminserver/openapi.json, and the fields of some types by
+// TestReference describes the HTTP API by internal/admin/adminserver/openapi.json, and the fields of some types by
 // their comments in Go.
 func TestReference(t *testing.T) {
 	var api document
-	if err := json.Unmarshal([]byte(read(t, "instance/internal/adminserver/openapi.json")), &api); err != nil {
+	if err := json.Unmarshal([]byte(read(t, "internal/admin/adminserver/openapi.json")), &api); err != nil {
 		t.Fatal(err)
 	}
 	page := introduction + "\n## Routes\n"

@@ -56,7 +56,7 @@ var areas = map[string]area{
 	},
 	"cache": {
 		files:  []string{"cache/*.go"},
-		suites: []string{"cache", "cache/internal/cachetest", "mirror"},
+		suites: []string{"cache", "test/cachetest", "mirror"},
 	},
 	"diagnosis": {
 		files: []string{

@@ -19,7 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/cache/testdata/cachetest"
+	"github.com/interlok-ha/interlok-ha/test/cachetest"
 )
 
 var (

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/cache/testdata/cachetest"
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/test/cachetest"
 	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 

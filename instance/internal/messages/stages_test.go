@@ -72,7 +72,7 @@ func TestOnlyAPendingMessageCanBeCancelled(t *testing.T) {
 }
 
 func TestDashboardOffersEachFilter(t *testing.T) {
-	page, err := os.ReadFile("../../../instance/internal/adminserver/dashboard/index.html")
+	page, err := os.ReadFile("../../../internal/admin/adminserver/dashboard/index.html")
 	if err != nil {
 		t.Fatal(err)
 	}

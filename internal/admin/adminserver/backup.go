@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 	"github.com/interlok-ha/interlok-ha/internal/admin/cacheentry"
+	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 )
 
 // backupTaker is an [Instance] that can write a backup.
@@ -19,7 +19,7 @@ type backupTaker interface {
 
 // allCachesExporter is a [Caches] that can export all caches as they were at one position in the log.
 type allCachesExporter interface {
-	ExportAll(visit func(name string, e *cache.Entry) bool) error
+	ExportAll(visit func(name string, e *cachetypes.Entry) bool) error
 }
 
 // backupWriteTimeout is how long the reader of a backup may pause, as it does while its own disk is busy.
@@ -71,12 +71,12 @@ const exportBuffer = 64 << 10
 
 // streamEntries sends the entries that export visits. If it stops early, it aborts the chunked response, so that the
 // client cannot mistake a partial export for a complete one.
-func streamEntries(w http.ResponseWriter, r *http.Request, export func(func(string, *cache.Entry) bool) error) error {
+func streamEntries(w http.ResponseWriter, r *http.Request, export func(func(string, *cachetypes.Entry) bool) error) error {
 	out := apihttp.NewJSONStream(w, r)
 	buffer := out.Buffer(exportBuffer)
 
 	gone := false
-	err := export(func(name string, e *cache.Entry) bool {
+	err := export(func(name string, e *cachetypes.Entry) bool {
 		gone = r.Context().Err() != nil || !out.Write("entry", cacheentry.NewCacheLine(name, e))
 		return !gone
 	})

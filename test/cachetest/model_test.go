@@ -113,6 +113,6 @@ func report(t *testing.T, l *Lab) {
 	if *lines > 0 && len(log) > *lines {
 		log = log[len(log)-*lines:]
 	}
-	t.Errorf("%s\nreplay: go test ./cache/internal/cachetest -run 'TestModel' -schedules 1 -seed %d -lines 0\n%s",
+	t.Errorf("%s\nreplay: go test ./test/cachetest -run 'TestModel' -schedules 1 -seed %d -lines 0\n%s",
 		faults[0], l.cfg.Seed, strings.Join(log, "\n"))
 }

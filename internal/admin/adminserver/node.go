@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 )
@@ -45,7 +44,7 @@ type Comparer interface {
 type Exporter interface {
 	// Export calls the callback for every entry, and stops if it returns false. If the cache does not exist,
 	// Export returns an error of KindUnknown.
-	Export(name string, each func(*cache.Entry) bool) error
+	Export(name string, each func(*cachetypes.Entry) bool) error
 }
 
 // Messages lists, shows and changes the messages that hooks report, and the runs of workflows. It is safe for

@@ -90,7 +90,7 @@ func playFullHistory(t *testing.T, seed uint64) map[string]int {
 
 func (h *fullHistory) failf(format string, a ...any) {
 	h.t.Helper()
-	h.t.Fatalf("%s\nreplay: go test ./cache/internal/cachetest -run TestModel/%s -schedules 1 -seed %d",
+	h.t.Fatalf("%s\nreplay: go test ./test/cachetest -run TestModel/%s -schedules 1 -seed %d",
 		fmt.Sprintf(format, a...), h.kind, h.seed)
 }
 

@@ -6,7 +6,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/interlok-ha/interlok-ha/cache/internal/fileio"
+	"github.com/interlok-ha/interlok-ha/internal/cache/fileio"
 )
 
 func TestMain(m *testing.M) {

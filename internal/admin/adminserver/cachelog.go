@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 )
@@ -15,7 +14,7 @@ type CacheLog interface {
 	// Terms returns the terms of the log, the oldest first.
 	Terms() []cachetypes.LogTerm
 	// WatchFrom is like [Caches].Watch, but begins with the change after a position.
-	WatchFrom(ctx context.Context, name string, at cache.Pos, each func([]admin.CacheChange) bool) error
+	WatchFrom(ctx context.Context, name string, at cachetypes.Pos, each func([]admin.CacheChange) bool) error
 }
 
 // watcher returns the function that watches a cache from a position, or from now on if from is empty.
@@ -24,7 +23,7 @@ func (a *api) watcher(from string) (func(context.Context, string, func([]admin.C
 		return a.Caches.Watch, nil
 	}
 
-	var at cache.Pos
+	var at cachetypes.Pos
 	_, _ = fmt.Sscanf(from, admin.PositionFormat, &at.Epoch, &at.N)
 	if admin.FormatPosition(at) != from {
 		return nil, admin.Usage(fmt.Sprintf("%.64q is no position", from),

@@ -12,9 +12,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
-	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 // maxTook is the longest duration of a step that a report can state.
@@ -111,8 +111,8 @@ func checkStep(s *admin.Step) error {
 		return admin.Usage(fmt.Sprintf("phase is %.64q", s.Phase), "write one of: "+strings.Join(stepPhases, ", "))
 	case s.ID == "" || s.Step == "":
 		return admin.Usage("id or step is missing or empty", "")
-	case max(len(s.ID), len(s.Step), len(s.Instance)) > mirror.MaxName:
-		detail := fmt.Sprintf("id, step or instance has more than %d bytes", mirror.MaxName)
+	case max(len(s.ID), len(s.Step), len(s.Instance)) > codec.MaxName:
+		detail := fmt.Sprintf("id, step or instance has more than %d bytes", codec.MaxName)
 		return &admin.Error{Kind: admin.KindTooLarge, Detail: detail}
 	case s.Error != "" && s.Phase != admin.StepFailed:
 		return admin.Usage(`the field "error" is set although the step did not fail`,
@@ -123,8 +123,8 @@ func checkStep(s *admin.Step) error {
 		return admin.Usage(`the field "alone" can be set only beside "fence"`, "leave it out elsewhere")
 	case s.Digest != "" && (s.Kind != admin.StepProducer || !begins):
 		return admin.Usage(`the field "digest" can be set only at the start of a producer`, "leave it out elsewhere")
-	case len(s.Digest) > mirror.MaxDigest:
-		return admin.Usage(fmt.Sprintf("digest has more than %d bytes", mirror.MaxDigest), "send a hash of the content")
+	case len(s.Digest) > codec.MaxDigest:
+		return admin.Usage(fmt.Sprintf("digest has more than %d bytes", codec.MaxDigest), "send a hash of the content")
 	case s.RefusesDuplicates() && (s.Kind != admin.StepWorkflow || !begins):
 		return admin.Usage(`the field "once" can be set only at the start of a workflow`, "leave it out elsewhere")
 	case s.Payload != "" && (s.Kind != admin.StepWorkflow || !begins):
@@ -179,10 +179,10 @@ func checkExtras(s *admin.Step) error {
 	switch {
 	case s.Parcel != "" && !beginsProducer:
 		return admin.Usage(`the field "parcel" can be set only at the start of a producer`, "leave it out elsewhere")
-	case beginsProducer && max(len(s.Parcel), len(s.Stamp)) > mirror.MaxName:
+	case beginsProducer && max(len(s.Parcel), len(s.Stamp)) > codec.MaxName:
 		return &admin.Error{
 			Kind:   admin.KindTooLarge,
-			Detail: fmt.Sprintf("parcel has more than %d bytes", mirror.MaxName),
+			Detail: fmt.Sprintf("parcel has more than %d bytes", codec.MaxName),
 		}
 	case beginsProducer && !s.Commit && !s.Repeats:
 		return nil // the stamp of a producer is the id of a parcel, so the rules for stamps do not apply

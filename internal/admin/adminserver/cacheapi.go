@@ -10,11 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
 	"github.com/interlok-ha/interlok-ha/internal/admin/cacheentry"
-	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 )
 
 // These constants limit the size and duration of requests to the cache API.
@@ -69,7 +68,7 @@ func (a *api) cache(w http.ResponseWriter, r *http.Request) (any, error) {
 	l := newPageRequest()
 	l.params.BoolVar(&l.Orphans, "orphans", false, "")
 	l.params.Func("state", "", func(text string) error {
-		if _, ok := mirror.ParseState(text); !ok {
+		if text != admin.MessageInFlight && text != admin.MessageDone && text != admin.MessageFailed {
 			return errors.New("the state must be in-flight, done or failed")
 		}
 		l.State = text
@@ -107,7 +106,7 @@ func (a *api) cache(w http.ResponseWriter, r *http.Request) (any, error) {
 
 func (a *api) inFlight(w http.ResponseWriter, r *http.Request) (any, error) {
 	l := newPageRequest()
-	l.State = mirror.InFlight.String()
+	l.State = admin.MessageInFlight
 	name := l.params.String("cache", "", "")
 	if err := apihttp.ReadQuery(r, &l.params); err != nil {
 		return nil, err
@@ -303,8 +302,8 @@ func (a *api) export(w http.ResponseWriter, r *http.Request) (any, error) {
 	}
 
 	name := r.PathValue("cache")
-	return nil, streamEntries(w, r, func(visit func(string, *cache.Entry) bool) error {
-		return c.Export(name, func(e *cache.Entry) bool { return visit(name, e) })
+	return nil, streamEntries(w, r, func(visit func(string, *cachetypes.Entry) bool) error {
+		return c.Export(name, func(e *cachetypes.Entry) bool { return visit(name, e) })
 	})
 }
 

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/cache/internal/pullrule"
+	"github.com/interlok-ha/interlok-ha/internal/cache/pullrule"
 )
 
 // Link describes how data travels from any host to any other.

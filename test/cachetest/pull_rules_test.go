@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/cache/internal/pullrule"
+	"github.com/interlok-ha/interlok-ha/internal/cache/pullrule"
 	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
