@@ -285,6 +285,10 @@ func parseJournal(r reader) (j record.Journal, _ error) {
 		}
 	}
 
+	for i := range j.Effects {
+		SetPart(&j.Effects[i], j.Checkpoints)
+	}
+
 	parseOptional(&j, &r, flags)
 	if r.damaged {
 		return record.Journal{}, errJournal

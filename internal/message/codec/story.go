@@ -1,8 +1,10 @@
 package codec
 
 import (
+	"context"
 	"encoding/binary"
 	"slices"
+	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
@@ -120,16 +122,24 @@ func parseStoryWithFlags(b []byte) (s record.Story, flags uint64) {
 func (r *reader) acts() (all []record.Act) {
 	for n := r.count(); n > 0 && !r.damaged; n-- {
 		state := r.number()
-		all = append(all, record.Act{
+		act := record.Act{
 			Outcome:  actOutcomes[state&actOutcomeMask],
 			IsStep:   state&actIsStep != 0,
 			Repeated: state&actRepeated != 0,
 			Name:     string(r.text()),
 			ID:       string(r.text()),
-			Error:    string(r.text()),
-		})
+		}
+		SetError(&act, string(r.text()))
+		all = append(all, act)
 	}
 	return all
+}
+
+// SetError sets the error of an act. A story and a call show only in the wording of that error that the act's context
+// was cancelled.
+func SetError(act *record.Act, text string) {
+	act.Error = text
+	act.Cancelled = strings.HasSuffix(text, context.Canceled.Error())
 }
 
 // SpareStory marks an encoded story as one that uses spare memory, which the store may reclaim at any time. Unless

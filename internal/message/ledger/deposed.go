@@ -2,9 +2,8 @@ package ledger
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
@@ -83,11 +82,7 @@ func (w *deposedWork) mayHaveBegun(n effectName) bool {
 
 	// A done part has no entry, and neither have the effects inside it.
 	for name, last := range w.lastPart {
-		rest, isInside := strings.CutPrefix(n.id, name+"#")
-		digits, _, _ := strings.Cut(rest, "/")
-		number, err := strconv.ParseUint(digits, 10, 63)
-		belongsToEach := isInside || n.name == name
-		if belongsToEach && err == nil && number <= last {
+		if number, _ := codec.PartNumber(name, n.name, n.id); number > 0 && number <= last {
 			return true
 		}
 	}

@@ -2,8 +2,6 @@ package ledger
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
@@ -12,7 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
-// A part of profiler.Each is an effect whose id is its number. When it completes, its entry and those of the effects
+// A part of profiler.Each is an effect with Effect.IsPart. When it completes, its entry and those of the effects
 // inside it are folded into a [record.Checkpoint], in the same write. So a record grows only with the parts that are
 // not done.
 
@@ -35,7 +33,7 @@ func (r *reservation) noteEach(c *call.Each) (AnswerState, error) {
 		return "", nil
 	}
 
-	hasName := func(e record.Effect) bool { return e.Name == c.Name && r.partAround(e.ID) == "" }
+	hasName := func(e record.Effect) bool { return e.Name == c.Name && e.Part.IsZero() }
 	isUnreadable := func(p *record.Checkpoint) bool { return p.Unreadable != nil }
 	switch {
 	case slices.ContainsFunc(r.Checkpoints, isUnreadable):
@@ -49,37 +47,22 @@ func (r *reservation) noteEach(c *call.Each) (AnswerState, error) {
 	return "", nil
 }
 
-// asPart returns the checkpoint and the number of the effect with this name and id, or nil if that is no part.
-func (r *reservation) asPart(name, id string) (*record.Checkpoint, uint64) {
-	p := r.checkpoint(name)
-	if p == nil {
-		return nil, 0
-	}
-
-	number, err := strconv.ParseUint(id, 10, 63)
-	if err != nil || id[0] == '0' { // with leading zeros, two effects would share a number
-		return nil, 0
-	}
-	return p, number
-}
-
-// partAround returns the [record.InnerPrefix] of the part inside which the effect with this id runs, or "".
-func (r *reservation) partAround(id string) string {
-	for _, p := range r.checkpoints {
-		rest, hasName := strings.CutPrefix(id, p.Name+"#")
-		if _, ownID, ok := strings.Cut(rest, "/"); hasName && ok {
-			return strings.TrimSuffix(id, ownID)
-		}
-	}
-	return ""
+// newEffect returns the entry that an effect has before it begins, which declares its part.
+func (r *reservation) newEffect(name, id string) record.Effect {
+	e := record.Effect{Name: name, ID: id}
+	codec.SetPart(&e, r.checkpoints)
+	return e
 }
 
 // beginPart is like beginEffect, and also updates the checkpoint if the effect is a part.
 func (r *reservation) beginPart(c *call.Effect) (state AnswerState) {
-	p, number := r.asPart(c.Name, c.ID)
-	switch {
-	case p == nil:
+	e := r.newEffect(c.Name, c.ID)
+	if !e.IsPart {
 		return r.beginEffect(c)
+	}
+
+	p, number := r.checkpoint(e.Part.Each), e.Part.Number
+	switch {
 	case p.IsDone(number):
 		return AnswerCompleted
 	case number > p.Last && number-p.Last+uint64(len(p.Open)) > MaxEffects:
@@ -103,8 +86,13 @@ func (r *reservation) beginPart(c *call.Effect) (state AnswerState) {
 
 // endPart follows endEffect, and updates the checkpoint if the effect is a part.
 func (r *reservation) endPart(c *call.EffectEnd) {
-	p, number := r.asPart(c.Name, c.ID)
-	if p == nil || (c.Outcome != call.Completed && c.Outcome != call.Permanent) {
+	isSettled := c.Outcome == call.Completed || c.Outcome == call.Permanent
+	if !isSettled || len(r.checkpoints) == 0 {
+		return
+	}
+
+	e := &r.Effects[r.effectIndex(effectName{c.Name, c.ID})]
+	if !e.IsPart {
 		return
 	}
 
@@ -113,27 +101,25 @@ func (r *reservation) endPart(c *call.EffectEnd) {
 	r.Failures = 0
 	r.Crashes = 0
 
-	own := effectName{c.Name, c.ID}
+	p := r.checkpoint(e.Part.Each)
 	if c.Outcome == call.Completed {
-		at := r.effectIndex(own)
-		if r.Effects[at].Tries > 1 {
+		if e.Tries > 1 {
 			p.Repeated++
 		}
-		p.Complete(number)
-		r.dropPart(at)
-	} else if !r.HasCompletedInside(own.name, own.id) {
-		r.ReleaseItem(p, number)
+		p.Complete(e.Part.Number)
+		r.dropPart(e.Part)
+	} else if !r.HasCompletedInside(e.Part) {
+		r.ReleaseItem(p, e.Part.Number)
 	}
 }
 
-// dropPart removes the entry of a done part, which has this index in r.Effects, and those of the effects inside it.
-func (r *reservation) dropPart(at int) {
-	prefix := record.InnerPrefix(r.Effects[at].Name, r.Effects[at].ID)
+// dropPart removes the entry of a done part, and those of the effects inside it.
+func (r *reservation) dropPart(part record.Part) {
 	r.Repeated = r.AllRepeated()
 
 	for i := len(r.Effects) - 1; i >= 0; i-- {
 		e := &r.Effects[i]
-		if i != at && !strings.HasPrefix(e.ID, prefix) {
+		if e.Part != part {
 			continue
 		}
 
@@ -148,25 +134,22 @@ func (r *reservation) dropPart(at int) {
 // hasReserveFor reports whether an effect may begin although the message has MaxEffects. Parallel parts can fill the
 // record with their effects before any of them is done, and none could ever end then. So the effects inside the part
 // that has been running longest may use as much room again.
-func (r *reservation) hasReserveFor(n effectName) bool {
+func (r *reservation) hasReserveFor(next *record.Effect) bool {
 	for _, e := range r.running {
-		if p, _ := r.asPart(e.Name, e.ID); p != nil {
-			return strings.HasPrefix(n.id, record.InnerPrefix(e.Name, e.ID)) && r.Entries() < 2*MaxEffects
+		if e.IsPart {
+			return next.IsInside(e.Part) && r.Entries() < 2*MaxEffects
 		}
 	}
 	return false
 }
 
-// flagFollowedAmongParts sets Effect.Followed when the effect with this id begins in a message that has parts. Parts
-// are independent of each other. So nothing relies on a rejected part, and only the effects of the same part rely on a
-// failure inside it.
-func (r *reservation) flagFollowedAmongParts(id string) {
+// flagFollowedAmongParts sets Effect.Followed when an effect begins in a message that has parts. begun is the part of
+// that effect. Parts are independent of each other. So nothing relies on a rejected part, and only the effects of the
+// same part rely on a failure inside it.
+func (r *reservation) flagFollowedAmongParts(begun record.Part) {
 	for i := range r.Effects {
 		e := &r.Effects[i]
-		if e.State != record.EffectPermanent {
-			continue
-		}
-		if p, _ := r.asPart(e.Name, e.ID); p == nil && strings.HasPrefix(id, r.partAround(e.ID)) {
+		if e.State == record.EffectPermanent && (e.Part.IsZero() || e.IsInside(begun)) {
 			e.Followed = true
 		}
 	}
@@ -175,8 +158,7 @@ func (r *reservation) flagFollowedAmongParts(id string) {
 // isRoutine reports whether an act is the first try of a part, or of an effect inside one. The history of the attempts
 // lists those only if they fail, because it would otherwise be encoded again for each part.
 func (r *reservation) isRoutine(act record.Act) bool {
-	p, _ := r.asPart(act.Name, act.ID)
-	return !act.Repeated && (p != nil || r.partAround(act.ID) != "")
+	return !act.Repeated && !r.newEffect(act.Name, act.ID).Part.IsZero()
 }
 
 // failIfPartsRemain handles a delivery that reports success although a part is open, rejected or unread. It turns that

@@ -1,11 +1,6 @@
 package ledger
 
-import (
-	"strconv"
-	"strings"
-
-	"github.com/interlok-ha/interlok-ha/internal/message/record"
-)
+import "github.com/interlok-ha/interlok-ha/internal/message/record"
 
 // The item of an open part must not change, because a receiver may have it. This file releases it for a correction:
 // when the part is rejected before it has completed an effect, or when an operator retries it as corrected.
@@ -18,9 +13,9 @@ func (r *reservation) reopenIfCorrected(p *record.Checkpoint, number, digest uin
 		return
 	}
 
-	prefix := record.InnerPrefix(p.Name, strconv.FormatUint(number, 10))
+	part := record.Part{Each: p.Name, Number: number}
 	for i := range r.Effects {
-		if e := &r.Effects[i]; e.IsSettled() && strings.HasPrefix(e.ID, prefix) {
+		if e := &r.Effects[i]; e.IsSettled() && e.IsInside(part) {
 			r.resultBytes -= len(e.Result)
 			e.Result = nil
 			e.State = record.EffectFailed

@@ -186,6 +186,7 @@ func (r *reservation) effectIndex(n effectName) int {
 func (r *reservation) beginEffect(c *call.Effect) (state AnswerState) {
 	n := effectName{c.Name, c.ID}
 	i := r.effectIndex(n)
+	next := r.newEffect(c.Name, c.ID)
 	switch {
 	case i >= 0 && indexOf(r.running, n) >= 0:
 		return Busy
@@ -195,15 +196,17 @@ func (r *reservation) beginEffect(c *call.Effect) (state AnswerState) {
 		r.Effects[i].Result = nil
 	case i >= 0 && r.Effects[i].IsSettled():
 		return AnswerCompleted
-	case i < 0 && !r.hasRoomFor(n) && !r.hasReserveFor(n):
+	case i < 0 && !r.hasRoomFor(n) && !r.hasReserveFor(&next):
 		return Full
 	case i < 0:
 		i = len(r.Effects)
-		r.Effects = append(r.Effects, record.Effect{Name: c.Name, ID: c.ID, Order: r.NextOrder()})
+		next.Order = r.NextOrder()
+		r.Effects = append(r.Effects, next)
 	}
 
 	e := &r.Effects[i]
 	r.running = append(r.running, *e)
+	e.Part, e.IsPart = next.Part, next.IsPart
 	e.Outer = !c.Nested
 	e.Unknown = false
 	e.Retried = false
@@ -216,15 +219,16 @@ func (r *reservation) beginEffect(c *call.Effect) (state AnswerState) {
 	e.Nested = c.Nested
 	r.Step = c.Name
 	r.noteBegin(record.ActOf(e))
-	r.flagFollowed(c.ID)
+	r.flagFollowed(e.Part)
 	return ""
 }
 
-// flagFollowed is called when an undo, or the effect with this id, begins. If an effect has failed permanently before,
-// the handler has now relied on that failure. The flag keeps an operator's retry from running the failed effect again.
-func (r *reservation) flagFollowed(id string) {
+// flagFollowed is called when an undo or an effect begins, with the part of that effect. If an effect has failed
+// permanently before, the handler has now relied on that failure. The flag keeps an operator's retry from running the
+// failed effect again.
+func (r *reservation) flagFollowed(begun record.Part) {
 	if len(r.checkpoints) > 0 {
-		r.flagFollowedAmongParts(id)
+		r.flagFollowedAmongParts(begun)
 	} else if !r.followed {
 		for i := range r.Effects {
 			r.Effects[i].Followed = r.Effects[i].State == record.EffectPermanent

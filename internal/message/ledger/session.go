@@ -313,8 +313,7 @@ func (s *Session) permitEffect(r *reservation, c *call.Effect) (Answer, error) {
 	// A planned stop still permits an inner effect, without which the outer one would fail and be repeated. The grace
 	// period is not for parts, because there may be any number, and the next master goes on there.
 	if s.isStopping() {
-		checkpoint, _ := r.asPart(c.Name, c.ID)
-		mayFinish := s.isInGrace(r.grace) && checkpoint == nil
+		mayFinish := s.isInGrace(r.grace) && !r.newEffect(c.Name, c.ID).IsPart
 		if !mayFinish && !c.Nested {
 			return Answer{}, l.stopRefusal()
 		}

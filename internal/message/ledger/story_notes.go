@@ -86,7 +86,7 @@ func (r *reservation) noteEnd(act record.Act, outcome call.Outcome, text string)
 	switch {
 	case hasFailed:
 		ended.Outcome = outcome
-		ended.Error = record.Cut(text, record.MaxStoryError)
+		codec.SetError(ended, record.Cut(text, record.MaxStoryError))
 	case outcome == call.Completed:
 		ended.Outcome = outcome
 	case outcome == call.Withdrawn:

@@ -50,7 +50,7 @@ func playStory(script string) *record.Record {
 			undo := codec.NewUndo(text, "")
 			undo.Order = r.NextOrder()
 			r.Undos = append(r.Undos, undo)
-			r.flagFollowed("")
+			r.flagFollowed(record.Part{})
 		case kind != "" && ends:
 			r.endStep(&call.StepEnd{Run: name, Outcome: call.Outcome(outcome), Error: text})
 		case kind != "":

@@ -37,7 +37,7 @@ func (l *Ledger) noteUndo(r *reservation, c *call.Undo) Answer {
 		r.Undos[i] = undo
 	}
 
-	r.flagFollowed("")
+	r.flagFollowed(record.Part{})
 	_ = l.saveOrShare(r) // The start of the undo writes the record again, and fails in the same way.
 	return Answer{}
 }

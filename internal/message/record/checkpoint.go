@@ -3,8 +3,6 @@ package record
 import (
 	"cmp"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 )
@@ -31,6 +29,20 @@ type Checkpoint struct {
 	// Unreadable has the stored bytes if the codec could not decode them. No part of the message may run then.
 	Unreadable []byte `json:"-"`
 }
+
+// Part names one part of a call of profiler.Each.
+type Part struct {
+	// Each is the name of that call, and of its checkpoint.
+	Each string
+	// Number is the position of the part's item in the input, from 1 on.
+	Number uint64
+}
+
+// IsZero reports whether p names no part.
+func (p Part) IsZero() bool { return p.Number == 0 }
+
+// IsInside reports whether the effect runs inside this part.
+func (e *Effect) IsInside(p Part) bool { return e.Part == p && !e.IsPart }
 
 // OpenPart has the number and the digest of a part that is not done, and the digest that it had when its item was
 // released for a correction. It is an array to keep its JSON short, which omits a last element of 0.
@@ -137,11 +149,8 @@ func (r *Record) MayWaitForRetry() bool { return r.Origin() != FromRequest && !r
 func InnerPrefix(name, number string) string { return name + "#" + number + "/" }
 
 // HasCompletedInside reports whether an effect inside a part has completed.
-func (r *Record) HasCompletedInside(name, number string) bool {
-	prefix := InnerPrefix(name, number)
-	return slices.ContainsFunc(r.Effects, func(e Effect) bool {
-		return e.State == EffectCompleted && strings.HasPrefix(e.ID, prefix)
-	})
+func (r *Record) HasCompletedInside(p Part) bool {
+	return slices.ContainsFunc(r.Effects, func(e Effect) bool { return e.State == EffectCompleted && e.IsInside(p) })
 }
 
 // ReleaseItem lets the item of an open part change. A part with a completed effect keeps its digest, which shows
@@ -150,7 +159,7 @@ func (r *Record) ReleaseItem(p *Checkpoint, number uint64) {
 	at, _ := p.Find(number)
 	last := p.Open[at].LastDigest()
 
-	if r.HasCompletedInside(p.Name, strconv.FormatUint(number, 10)) {
+	if r.HasCompletedInside(Part{p.Name, number}) {
 		p.Open[at] = OpenPart{number, last, last}
 	} else {
 		p.Open[at] = OpenPart{number, AnyItem, last}

@@ -79,15 +79,13 @@ func (r *Record) Doubt(at time.Time) Doubt {
 // withoutEnclosingParts removes the parts inside which another of the effects has run. The receiver has got the key of
 // that effect, and not the part's.
 func withoutEnclosingParts(effects []Effect) []Effect {
-	enclosing := map[string]bool{}
+	enclosing := map[Part]bool{}
 	for _, e := range effects {
-		for i := range len(e.ID) {
-			if e.ID[i] == '/' {
-				enclosing[e.ID[:i+1]] = true
-			}
+		if !e.IsPart {
+			enclosing[e.Part] = true
 		}
 	}
-	return slices.DeleteFunc(effects, func(e Effect) bool { return enclosing[InnerPrefix(e.Name, e.ID)] })
+	return slices.DeleteFunc(effects, func(e Effect) bool { return e.IsPart && enclosing[e.Part] })
 }
 
 // Unknown returns the effects whose outcome was still unknown when the last delivery ended.

@@ -10,6 +10,8 @@ import (
 // Effect is an effect that has begun.
 type Effect struct {
 	Name, ID string
+	// Part is the part of profiler.Each that the effect is, or inside which it runs. It is zero for any other effect.
+	Part Part
 	// Order is the place of the effect among the effects, undos and checkpoints of its message. It has gaps.
 	Order  int
 	State  EffectState
@@ -21,6 +23,8 @@ type Effect struct {
 	// Nested says that the effect has run inside another effect, and Outer that it has not. Both can be false, because
 	// a journal that release 0.6.0 or an earlier one has stored lacks Outer.
 	Nested, Outer bool
+	// IsPart says that the effect is its Part, and does not run inside it.
+	IsPart bool
 	// Unknown says that the last delivery has ended without its outcome; see [Record.Unknown].
 	Unknown bool
 	// Incomplete says that the effect has completed, although a Deliver inside it has left its message unfinished.

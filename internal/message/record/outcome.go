@@ -82,13 +82,9 @@ func (r *Record) Reopen() {
 	r.Reply = delivery.Reply{}
 	r.Failure = Failure{}
 
-	isPart := map[string]bool{} // a stored journal may have Followed for parts too
-	for _, p := range r.Checkpoints {
-		isPart[p.Name] = true
-	}
 	for i := range r.Effects {
 		e := &r.Effects[i]
-		isReliedOn := e.Followed && (e.Nested || !isPart[e.Name])
+		isReliedOn := e.Followed && !e.IsPart // A stored journal may have Followed for parts too.
 		if e.Incomplete || (e.State == EffectPermanent && !isReliedOn) {
 			e.Incomplete = false
 			e.State = EffectFailed

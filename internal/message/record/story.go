@@ -2,7 +2,6 @@ package record
 
 import (
 	"cmp"
-	"context"
 	"slices"
 	"strings"
 )
@@ -50,6 +49,8 @@ type Act struct {
 	Error   string
 	// IsStep says that the act is not an effect. Repeated says that it may have happened before.
 	IsStep, Repeated bool
+	// Cancelled says that the act has failed because its context was cancelled.
+	Cancelled bool
 }
 
 var effectOutcomes = [...]Outcome{EffectFailed: Failed, EffectCompleted: Completed, EffectPermanent: Permanent}
@@ -179,7 +180,7 @@ func (a Act) importance() int {
 		return 0
 	case a.Outcome == Completed && !a.Repeated:
 		return 1
-	case a.Outcome == Completed, strings.HasSuffix(a.Error, context.Canceled.Error()):
+	case a.Outcome == Completed, a.Cancelled:
 		return 2
 	case a.Outcome == "":
 		return 3
