@@ -111,6 +111,10 @@ func (r *reader) park(ctx context.Context, m message, id string, last outcome) o
 		log.Warn("natshook: a message is set aside, and waits for a retry or cancel", "error", last.err)
 	}
 
+	// A crash would leave no time for this report. It expires, so a stop repeats it.
+	first := last
+	r.reportIfExhausted(ctx, m, id, first)
+
 	for last.awaitsOperator() || isRefusal(last.err, id) {
 		if last.isReused() {
 			r.reused.add(m.meta, id)
@@ -124,6 +128,7 @@ func (r *reader) park(ctx context.Context, m message, id string, last outcome) o
 			return outcome{err: errSuperseded}
 		}
 		if !goesOn {
+			r.reportIfExhausted(ctx, m, id, first)
 			break
 		}
 		last = r.try(ctx, m, id)

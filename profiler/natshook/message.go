@@ -43,12 +43,17 @@ func (o outcome) isReused() bool { return errors.Is(o.err, adapter.ErrDiffers) }
 // awaitsOperator reports whether the message has to be parked.
 func (o outcome) awaitsOperator() bool { return o.isSetAside || o.isReused() }
 
-// defaultID returns the header Nats-Msg-Id, or else an id from the stream's sequence number. That id includes the time,
-// because a stream that is created anew uses the same sequence numbers again.
+// defaultID returns the header Nats-Msg-Id, or else an id from the stream's sequence number.
 func (m message) defaultID(jetstream.Msg) string {
 	if id := m.Headers().Get(jetstream.MsgIDHeader); id != "" {
 		return id
 	}
+	return m.sequenceID()
+}
+
+// sequenceID returns an id that no other message has. It includes the time, because a stream that is created anew uses
+// the same sequence numbers again.
+func (m message) sequenceID() string {
 	return fmt.Sprintf("%s/%d@%d", m.meta.Stream, m.meta.Sequence.Stream, m.meta.Timestamp.UnixNano())
 }
 

@@ -74,6 +74,15 @@ func (u *reusedIDs) describe() (what, discard string) {
 	return what, fmt.Sprintf("nats stream rmm %s %d", oldest.Stream, sequence)
 }
 
+// reportIfExhausted reports a held-back message that the server will not deliver again. Its id belongs to another
+// message, so the report has the id from its sequence number, under which a copy can be published too.
+func (r *reader) reportIfExhausted(ctx context.Context, m message, id string, o outcome) {
+	if o.isReused() && m.isLast() {
+		why := fmt.Errorf("it was held back, because its id %.200q is known with another subject or payload", id)
+		r.workflow.ReportExhausted(ctx, m.sequenceID(), why)
+	}
+}
+
 // isDeleted reports whether the stream is known to have lost a message. The server does not tell its consumer.
 func (r *reader) isDeleted(ctx context.Context, m message) bool {
 	ctx, cancel := context.WithTimeout(ctx, adapter.CheckTimeout)

@@ -2,6 +2,8 @@ package adapters
 
 import (
 	"errors"
+	"strings"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -9,7 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// This file has the trials in which profiler.Attempts gives up a NATS message.
+// This file has the trials in which profiler.Attempts gives up a NATS message, or Consume holds one back.
 
 // giveUpOrder creates the stream with a retention, and lets its first order "bad" be given up. It then mends the cause.
 // The result is the id of that order, which has no Nats-Msg-Id.
@@ -121,4 +123,52 @@ func retriedOrderWaitsForItsTurn(s *trial) {
 	if tries := s.count(s.tries, "bad"); tries != 1 {
 		s.t.Errorf("the order has had %d tries while the only slot is taken, want 1", tries)
 	}
+}
+
+// The id of a held-back order belongs to a done one, so the report needs another id.
+func heldBackOrderUsesUpMaxDeliver(s *trial) {
+	n := s.broker.(*stream)
+	n.remove()
+	n.settings.Duplicates = 100 * time.Millisecond
+	n.create()
+	n.config.MaxDeliver = 2
+
+	exhausted := func() (ids []string) {
+		for _, r := range s.cluster.Records() {
+			if r.Loose.Exhausted {
+				ids = append(ids, r.Key)
+			}
+		}
+		return ids
+	}
+
+	s.start()
+	s.placed["kettle"] = 1
+	n.publishAs("o-1", "kettle")
+	s.awaitShipment("kettle")
+	s.await("the stream accepts the id again", func() bool {
+		ack, err := n.js.Publish(s.t.Context(), s.name, []byte("piano"), jetstream.WithMsgID("o-1"))
+		return err == nil && !ack.Duplicate
+	})
+
+	s.awaitLog("is held back")
+	s.stop()
+	if ids := exhausted(); len(ids) > 0 {
+		s.t.Errorf("%q are reported after the first of two deliveries, want none", ids)
+	}
+
+	// The report does not wait for the stop, because the program may crash.
+	s.start()
+	s.await("the last delivery is reported", func() bool { return len(exhausted()) > 0 })
+	s.stop()
+	ids := exhausted()
+	if len(ids) != 1 || !strings.HasPrefix(ids[0], s.name+"/2@") {
+		s.t.Fatalf("%q are reported, want only the second message of the stream", ids)
+	}
+
+	// The advised copy is shipped, and ends the report.
+	s.start()
+	s.placed["piano"] = 1
+	n.publishAs(ids[0], "piano")
+	s.await("the report has ended", func() bool { return len(exhausted()) == 0 })
 }

@@ -165,6 +165,7 @@ var operations = []operation{
 	{"given up by an ordered consumer", natsOnly, orderedConsumerPassesGivenUpOrder},
 	{"given up in an ordered work queue", natsOnly, orderedQueueWaitsForGivenUpOrder},
 	{"given up and retried beside a slow order", natsOnly, retriedOrderWaitsForItsTurn},
+	{"held back beyond MaxDeliver", natsOnly, heldBackOrderUsesUpMaxDeliver},
 }
 
 // slowOperations run only with -full.
