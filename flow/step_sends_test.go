@@ -15,7 +15,7 @@ func TestStepIsTriedAgainIfItsOpenSendFails(t *testing.T) {
 	tries := 0
 	publish := func(ctx context.Context) (int, error) {
 		var send *delivery.Send
-		send = delivery.BeginSend(ctx, func(context.Context) { send.End(outcomes[tries-1]) })
+		send = delivery.BeginSend(ctx, nil, func(context.Context) { send.End(outcomes[tries-1]) })
 		tries++
 		return tries, nil
 	}

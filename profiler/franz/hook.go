@@ -22,6 +22,9 @@ import (
 // kgo.ProducerLinger nor kgo.ManualFlushing keeps a record back. A record that has failed earlier does not count, so
 // check its promise. Elsewhere, wait with ProduceSync or Flush before the workflow returns.
 //
+// The record that [Consume] has passed to a handler belongs to that message with any context, as does a copy that has
+// the same non-nil Context. Unless its context names one effect, each running effect of the message waits for it.
+//
 // Inside a workflow, each record waits for the commit of its own start, so prefer [Produce] for several records. A hook
 // cannot return an error. If the cluster refuses a record, the hook logs the reason, and the client fails that record
 // as one without a topic.
@@ -59,6 +62,28 @@ func (h *hook) flushClients(ctx context.Context) {
 	flushes.Wait()
 }
 
+// handlers maps each *kgo.Record that a running handler of Consume has to the context of that handler.
+var handlers sync.Map
+
+type consumedKey struct{}
+
+// markAsConsumed ties a record to its handler until unmark is called, because a hook does not see the context of
+// Produce if the record has its own. A nil context stays nil, so that the client still takes that of Produce.
+func markAsConsumed(handler context.Context, r *kgo.Record) (unmark func()) {
+	if r.Context != nil {
+		r.Context = context.WithValue(r.Context, consumedKey{}, r) // This leads from a copy to r.
+	}
+	handlers.Store(r, handler)
+	return func() { handlers.Delete(r) }
+}
+
+// handlerOf returns the context of the running handler that has consumed r or its original, or nil.
+func handlerOf(r *kgo.Record) context.Context {
+	found, _ := handlers.Load(cmp.Or(r.Context.Value(consumedKey{}), any(r)))
+	handler, _ := found.(context.Context)
+	return handler
+}
+
 type pendingRecordKey struct{}
 
 // pendingRecord is the hook's state for a Kafka record that is not delivered yet and has not failed.
@@ -84,9 +109,15 @@ func (h *hook) OnProduceRecordBuffered(r *kgo.Record) {
 	}
 
 	pending := &pendingRecord{record: r, original: r.Context, topic: r.Topic}
-	pending.endSend = adapter.BeginSend(pending.original, h.flushClients)
-	ctx := context.WithValue(pending.original, pendingRecordKey{}, pending)
-	r.Context, pending.span, pending.refusal = h.step.Begin(adapter.WithoutProducerCheck(ctx), "")
+	handler := handlerOf(r)
+	pending.endSend = adapter.BeginSend(r.Context, handler, h.flushClients)
+
+	ctx := adapter.WithoutProducerCheck(cmp.Or(handler, r.Context))
+	ctx, pending.span, pending.refusal = h.step.Begin(ctx, "")
+	if handler != nil {
+		ctx = context.WithoutCancel(r.Context) // It keeps the record's trace, and may be that of an earlier effect.
+	}
+	r.Context = context.WithValue(ctx, pendingRecordKey{}, pending)
 
 	// The client looks only at the context of a batch's first record, but it rejects every record without a topic.
 	if pending.refusal != nil {

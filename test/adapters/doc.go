@@ -12,6 +12,8 @@
 // TestSituations runs one table of situations through all six sources, with a cluster in memory. It needs no
 // SYSTEM_TESTS. `make reference` prints that table, so add a row for each rule that all adapters have to share.
 //
+// The tests in forward_test.go produce consumed Kafka records, with and without kotel. They need no SYSTEM_TESTS.
+//
 // TestOperator takes franz.Consume and natshook.Consume through what the operator of a broker does. It uses three
 // servers of NATS and three brokers of kfake, and each consumer has only the least permissions. With -full the brokers
 // are Kafka 4, and the members of groups use both protocols.

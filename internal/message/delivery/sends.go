@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/failure"
 )
@@ -14,6 +15,8 @@ import (
 // Send is something that a client is sending in the background.
 type Send struct {
 	owner *sender
+	// adoption is the value of adoptions after a handler has adopted the send, or 0.
+	adoption uint64
 	// hasten makes the client send at once, and returns when it has done so or ctx has ended. It may be nil.
 	hasten func(ctx context.Context)
 
@@ -25,12 +28,18 @@ type Send struct {
 // sender is the context of a function whose sends are awaited.
 type sender struct {
 	context.Context
+	// adoptionsBefore is the value of adoptions when the function began.
+	adoptionsBefore uint64
+	hasReturned     atomic.Bool
 
 	mu   sync.Mutex // guards open
 	open map[*Send]bool
 }
 
 type sendsKey struct{}
+
+// adoptions counts the adopted sends of the program.
+var adoptions atomic.Uint64
 
 func (s *sender) Value(key any) any {
 	if key == (sendsKey{}) {
@@ -39,15 +48,28 @@ func (s *sender) Value(key any) any {
 	return s.Context.Value(key)
 }
 
+func senderOf(ctx context.Context) *sender {
+	s, _ := ctx.Value(sendsKey{}).(*sender)
+	return s
+}
+
 // BeginSend registers a send with the innermost call of [AwaitSends] in ctx. Without one it returns nil, on which End
 // does nothing. A client that would keep the send back passes hasten, which runs while the send is awaited.
-func BeginSend(ctx context.Context, hasten func(ctx context.Context)) *Send {
-	owner, _ := ctx.Value(sendsKey{}).(*sender)
+//
+// handler is nil, or the context of a handler to whose message the send belongs, whatever ctx is. Unless ctx names one
+// running effect, that handler adopts the send, so that all of its running effects wait for it too.
+func BeginSend(ctx, handler context.Context, hasten func(ctx context.Context)) *Send {
+	owner := senderOf(ctx)
+	var adoption uint64
+	if handler != nil && (owner == nil || owner == senderOf(handler) || owner.hasReturned.Load()) {
+		owner = senderOf(handler)
+		adoption = adoptions.Add(1)
+	}
 	if owner == nil {
 		return nil
 	}
 
-	send := &Send{owner: owner, hasten: hasten, ended: make(chan struct{})}
+	send := &Send{owner: owner, adoption: adoption, hasten: hasten, ended: make(chan struct{})}
 	owner.mu.Lock()
 	defer owner.mu.Unlock()
 	if owner.open == nil {
@@ -74,8 +96,9 @@ func (s *Send) End(err error) {
 // ends first, the result is an ordinary error. A send that has ended earlier does not count, because fn may have
 // handled its failure. After an ordinary error of fn nothing is awaited, because fn runs again.
 func AwaitSends(ctx context.Context, fn func(ctx context.Context) error) error {
-	s := &sender{Context: ctx}
+	s := &sender{Context: ctx, adoptionsBefore: adoptions.Load()}
 	result := fn(s)
+	s.hasReturned.Store(true)
 
 	open := s.listOpen()
 	if len(open) == 0 || (result != nil && !failure.IsPermanent(result)) {
@@ -91,11 +114,16 @@ func AwaitSends(ctx context.Context, fn func(ctx context.Context) error) error {
 	return result
 }
 
+// listOpen returns the function's own open sends, and those that a handler around it has adopted since it began.
 func (s *sender) listOpen() (open []*Send) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for send := range s.open {
-		open = append(open, send)
+	for owner := s; owner != nil; owner = senderOf(owner.Context) {
+		owner.mu.Lock()
+		for send := range owner.open {
+			if owner == s || send.adoption > s.adoptionsBefore {
+				open = append(open, send)
+			}
+		}
+		owner.mu.Unlock()
 	}
 	return open
 }

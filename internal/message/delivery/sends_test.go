@@ -19,7 +19,7 @@ func TestWaitForASendEndsWithTheContext(t *testing.T) {
 		defer cancel()
 
 		err := AwaitSends(ctx, func(ctx context.Context) error {
-			BeginSend(ctx, func(ctx context.Context) { <-ctx.Done() })
+			BeginSend(ctx, nil, func(ctx context.Context) { <-ctx.Done() })
 			return nil
 		})
 		if !strings.Contains(fmt.Sprint(err), cause.Error()) || failure.IsPermanent(err) {
@@ -32,7 +32,7 @@ func TestOrdinaryErrorAwaitsNoSend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		timeout := errors.New("the broker does not answer")
 		err := AwaitSends(t.Context(), func(ctx context.Context) error {
-			BeginSend(ctx, nil)
+			BeginSend(ctx, nil, nil)
 			return timeout
 		})
 		if !errors.Is(err, timeout) {

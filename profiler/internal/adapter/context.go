@@ -21,7 +21,7 @@ func WithoutProducerCheck(ctx context.Context) context.Context {
 }
 
 // BeginSend makes the effect or handler in ctx wait for a send in the background, until end is called with its outcome.
-// During that wait, hasten makes the client send at once.
-func BeginSend(ctx context.Context, hasten func(context.Context)) (end func(error)) {
-	return delivery.BeginSend(ctx, hasten).End
+// During that wait, hasten makes the client send at once. [delivery.BeginSend] explains handler.
+func BeginSend(ctx, handler context.Context, hasten func(context.Context)) (end func(error)) {
+	return delivery.BeginSend(ctx, handler, hasten).End
 }
