@@ -65,8 +65,13 @@ func running(t *testing.T, program string) (facts []string) {
 		}
 		facts = append(facts, metrics(get(t, socket, "/metrics"))...)
 	}
-	// Whether an instance has seen the service begin depends on timing. The schema still has this field.
-	facts = slices.DeleteFunc(facts, func(f string) bool { return strings.HasSuffix(f, ".service.orEarlier bool") })
+
+	// These fields depend on timing: whether an instance has seen the service begin, and whether the master's report
+	// dates from before the slave was in sync. The schema still has them.
+	facts = slices.DeleteFunc(facts, func(f string) bool {
+		return strings.HasSuffix(f, ".service.orEarlier bool") || strings.HasSuffix(f, ".behindBytes float64")
+	})
+
 	var doc map[string]any
 	if err := json.Unmarshal([]byte(get(t, c.Socket("a"), "/v1/openapi.json")), &doc); err != nil {
 		t.Fatal(err)
