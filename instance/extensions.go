@@ -4,11 +4,12 @@ import (
 	"context"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 )
 
-// This file has the interfaces through which the instance calls the extensions for its service.
+// This file has the interfaces through which the instance calls its extensions.
 
 // floatingAddresses are the IP addresses that only the master has. The file addresses.go supplies them.
 type floatingAddresses interface {
@@ -62,4 +63,14 @@ type timerJobs interface {
 	WatchStop(pid int) func() (since time.Time, applies bool)
 	// NoteRefusal records that a stop has refused a delivery of a process, which may belong to a job.
 	NoteRefusal(pid int)
+}
+
+// votingDatabase is a database that has one vote in elections. The file witness.go supplies it.
+type votingDatabase interface {
+	// Sender passes each heartbeat to the peers and to the database.
+	failover.Sender
+	// Run passes the database's answers to the election, until ctx ends.
+	Run(ctx context.Context) error
+	// checks returns the checks of a snapshot of the database.
+	checks() diagnose.WitnessChecks
 }

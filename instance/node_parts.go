@@ -1,6 +1,7 @@
 package instance
 
 import (
+	"io"
 	"net/netip"
 	"sync/atomic"
 	"time"
@@ -33,7 +34,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/listen"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
-	"github.com/interlok-ha/interlok-ha/profiler/metrics"
 )
 
 // This file has the groups of fields that [Node] embeds.
@@ -99,7 +99,7 @@ type messageParts struct {
 	runs       runEngine          // the runs of durable workflows
 	messages   *messages.API      // answers the API's requests for messages
 	notices    *notices.Board     // the warnings that the service's hooks have raised
-	metrics    *metrics.Plugin    // counts the steps for /metrics
+	metrics    io.WriterTo        // counts the steps for /metrics
 	profile    *profile.Profile   // sums up the durations of steps, together with the peers
 	rehearsal  *rehearsal.Summary // the results of rehearsed takeovers; nil unless the instance rehearses
 }

@@ -1,20 +1,20 @@
 package instance
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/dbvote"
 	"github.com/interlok-ha/interlok-ha/instance/internal/dbwitness"
+	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/internal/witness/schemes"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
+
+// This file wires the extension for witness databases. The rest of the instance uses [votingDatabase].
 
 const witnessKey = "failover.witness"
 
@@ -43,16 +43,6 @@ func OpenWitness(s *config.Settings) (store witness.Store, err error) {
 	return store, nil
 }
 
-// votingDatabase is what the node needs of a witness database.
-type votingDatabase interface {
-	// Send passes a heartbeat to the peers and to the database.
-	failover.Sender
-	// Run passes the database's answers to the election.
-	Run(context.Context) error
-	Err() error
-	Writes() (forgotAt time.Time, rate float64)
-}
-
 // witnessVoter is the witness's place in a list of voters.
 var witnessVoter = dbvote.Node
 
@@ -66,12 +56,13 @@ func (n *Node) openWitness() error {
 			"failover.witness needs failover.quorum, which is 0: set it to 2 for two instances and a witness")
 	}
 
-	n.witness = dbwitness.New(dbwitness.Config{
+	database := dbwitness.New(dbwitness.Config{
 		Settings: n.settings,
 		Self:     n.id,
 		Store:    n.cfg.Witness,
 		Peers:    n.broadcast,
 		Target:   n.target,
+		Install:  &n.install,
 		Log:      n.cfg.Log,
 		View:     func() (election.View, error) { return n.manager.View() }, // The manager is created later.
 		Receive:  func(p *heartbeat.Packet) { n.tellElection(election.Received{Packet: p}) },
@@ -82,5 +73,12 @@ func (n *Node) openWitness() error {
 		NoteMaster: n.history.NoteMaster,
 		ReportLoss: n.loss.Set,
 	})
+
+	n.witness = queriedDatabase{database}
 	return nil
 }
+
+// queriedDatabase implements [votingDatabase] with the extension.
+type queriedDatabase struct{ *dbwitness.Witness }
+
+func (d queriedDatabase) checks() diagnose.WitnessChecks { return d.Facts() }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/instance/internal/ping33"
+	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apierror"
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
@@ -78,7 +78,5 @@ func isJava(peer admin.Peer) bool {
 	var id heartbeat.InstanceID
 	decoded, _ := hex.DecodeString(peer.ID) // the status has encoded it
 	copy(id[:], decoded)
-
-	ours, _ := ping33.IsInstance(id)
-	return !ours
+	return protocol.IsJava(id)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/dbvote"
+	"github.com/interlok-ha/interlok-ha/internal/advice/finding"
 	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/host/boottime"
 	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
@@ -29,9 +30,10 @@ import (
 type Config struct {
 	Settings *config.Settings
 	Self     heartbeat.InstanceID
-	Store    witness.Store   // Store is the database. [Witness.Run] closes it.
-	Peers    failover.Sender // Peers sends a heartbeat to the other instances.
-	Target   shell.Target    // Target is the cluster on which the commands in errors act.
+	Store    witness.Store         // Store is the database. [Witness.Run] closes it.
+	Peers    failover.Sender       // Peers sends a heartbeat to the other instances.
+	Target   shell.Target          // Target is the cluster on which the commands in errors act.
+	Install  *finding.Installation // Install says where advised settings are changed.
 	Log      zerolog.Logger
 
 	// View returns the state of the election, or an error once the election has ended.

@@ -96,7 +96,7 @@ func TestAServiceThatWorksHasNoCauses(t *testing.T) {
 }
 
 func TestASilentDatabaseIsACauseOnlyWhileVotesAreMissing(t *testing.T) {
-	databaseIsDown := func(f *Facts) { f.WitnessErr = errors.New("connection refused") }
+	databaseIsDown := func(f *Facts) { witnessOf(f).Err = errors.New("connection refused") }
 	for name, c := range map[string]struct {
 		outage func(*Facts)
 		want   bool

@@ -69,8 +69,8 @@ var furtherExamples = []func(*Facts){
 func withPastEvents(f *Facts) {
 	f.WorstGap = Gap{Event: "at 2030-01-01 03:00:00 a pause of 6s ended the term of m", Delay: 2 * time.Second}
 	f.FailbackWait = time.Hour
-	f.WitnessForgot = f.Now.Add(time.Hour)
-	f.WitnessWrites = 2
+	witnessOf(f).ForgotAt = f.Now.Add(time.Hour)
+	witnessOf(f).Writes = 2
 	f.Dropped = []string{"o-17"}
 	f.Cache.DiskWarning = "there is no room to compact the cache's file"
 	f.Cache.Caches = []cache.NamedStatus{{Forgets: true, Retention: time.Minute}}
@@ -211,8 +211,8 @@ func fillIn(f *Facts) {
 			*field = text
 		}
 	}
-	if f.WitnessErr != nil {
-		f.WitnessErr = errors.New("connection refused")
+	if witnessOf(f).Err != nil {
+		witnessOf(f).Err = errors.New("connection refused")
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/service/vipholder"
 )
 
-func witnessDown(f *Facts)     { f.WitnessErr = errors.New("refused") }
+func witnessDown(f *Facts)     { witnessOf(f).Err = errors.New("refused") }
 func forceIsUseless(f *Facts)  { f.View.ForceHelps = false }
 func awaitingCluster(f *Facts) { f.View.Awaits = true }
 func selfRemoved(f *Facts)     { f.View.Removed = true }
