@@ -35,7 +35,7 @@ func (s *Session) Suspend(number uint64, why string) (revive func() bool) {
 		return func() bool { return false }
 	}
 
-	// The write must not postpone the report of an interrupted message.
+	// The message has made no progress, so the write counts as housekeeping.
 	r.noteAttemptEnd(time.Now().UnixMilli(), why)
 	r.Tidied = true
 	_ = l.save(r) // If the record is missing, the delivery cannot be revived.
