@@ -175,6 +175,9 @@ func TestEffectsWaitForTheForwardedRecord(t *testing.T) {
 						})
 					}
 					r.wantRejection(send("invoice", "closed"))
+					if r.Failed() { // The client may still own the record, so it must not be produced again.
+						return nil
+					}
 					return errors.Join(send("invoice", "invoices"), send("audit", "audit"))
 				})
 				r.wantRecords("invoices", relayedOrders)
