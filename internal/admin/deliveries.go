@@ -47,9 +47,8 @@ type Deliveries interface {
 // DelayedError is the error for a request of an attempt that a planned stop has refused or interrupted. The attempt has
 // ended. The server calls Wait before it sends the error, and lets that hold up no other request.
 type DelayedError struct {
-	Err error
-	// Signal is closed when the program has got its stop signal.
-	Signal <-chan struct{}
+	Err    error
+	Signal <-chan struct{} // It is closed when the program has got its stop signal.
 }
 
 func (e *DelayedError) Error() string { return e.Err.Error() }
@@ -150,7 +149,7 @@ type DeliveryEnd struct {
 	// Attempt is the name of the attempt.
 	Attempt string `json:"attempt"`
 	// Outcome is "failed" for an error after which the message may begin again, and "permanent" for one that ends it.
-	// It is "interrupted" if the handler has failed because a planned stop has refused another message that it delivers.
+	// It is "interrupted" if the handler has failed because a planned stop has refused a message that it delivers.
 	Outcome Outcome `json:"outcome"`
 	// Value is what a repetition of a completed message gets, and has up to 64 KiB.
 	Value json.RawMessage `json:"value,omitempty"`

@@ -21,12 +21,10 @@ type Deliveries struct {
 	tracker    *Tracker
 	stopSignal ledger.StopSignal
 
-	mu sync.Mutex // mu guards the maps.
+	mu sync.Mutex // mu guards attempts.
 	// attempts has the attempts by their names. One that has ended stays until it expires, so that its end can be sent
 	// again.
 	attempts map[string]*attempt
-	// latest has the last attempt of each message whose handler was permitted to run.
-	latest map[messageName]*attempt
 }
 
 // errNoAttempt refuses a request whose attempt is not in progress.
@@ -65,8 +63,6 @@ func (d *Deliveries) Begin(pid int, request admin.DeliveryBegin) (admin.Delivery
 	if !a.isInProgress() {
 		return admin.DeliveryAnswer{}, errNoAttempt
 	}
-
-	d.supersede(a)
 	return answer, nil
 }
 

@@ -19,13 +19,9 @@ import (
 // onlyDelivery is the number of an attempt's delivery in its session.
 const onlyDelivery = 1
 
-// messageName identifies a message.
-type messageName struct{ workflow, id string }
-
 // attempt is one run of a message's handler in a program that uses /v1/deliveries.
 type attempt struct {
-	name string
-	messageName
+	name, workflow, id string
 	// fingerprint identifies the content of the message. It is empty if the program has sent none.
 	fingerprint string
 	// awaitsSignal is admin.DeliveryBegin.AwaitSignal.
@@ -38,8 +34,7 @@ type attempt struct {
 	// expiry fires after a silence, which is counted from lastRequest.
 	expiry      *time.Timer
 	lastRequest time.Time
-	// revive is nil unless the attempt has expired, and may still go on; see [ledger.Session.Suspend].
-	revive func() bool
+	isExpired   bool // It may still be revived.
 	// beginning and ending are nil until the first such request.
 	beginning, ending *reply
 	// began is when the handler was permitted to run. It is zero before that.
@@ -63,7 +58,8 @@ func newAttempt(request admin.DeliveryBegin, fingerprint string, s *session) *at
 	s.isOverHTTP = true
 	return &attempt{
 		name:         request.Attempt,
-		messageName:  messageName{request.Workflow, request.ID},
+		workflow:     request.Workflow,
+		id:           request.ID,
 		fingerprint:  fingerprint,
 		awaitsSignal: request.AwaitSignal,
 		session:      s,

@@ -34,7 +34,11 @@ func (d *Deliveries) findOrAdd(pid int, request admin.DeliveryBegin, fingerprint
 	a := d.attempts[request.Attempt]
 	if a == nil {
 		a = newAttempt(request, fingerprint, d.tracker.openSession(pid))
-		a.expiry = time.AfterFunc(admin.MaxSilence, func() { d.expire(a) })
+		a.expiry = time.AfterFunc(admin.MaxSilence, func() {
+			if !a.suspend() {
+				d.remove(a)
+			}
+		})
 		d.attempts[a.name] = a
 	}
 	d.mu.Unlock()
@@ -50,21 +54,13 @@ func (a *attempt) noteRequest() {
 	a.lastRequest = time.Now()
 	a.expiry.Reset(admin.MaxSilence)
 
-	revive := a.revive
-	a.revive = nil
 	switch {
-	case revive == nil:
-	case revive():
+	case !a.isExpired:
+	case a.session.ledger.Revive(onlyDelivery):
+		a.isExpired = false
 		a.session.updateSpan(&call.Begin{Delivery: onlyDelivery, Workflow: a.workflow, Message: a.id})
 	default:
 		a.closeSession()
-	}
-}
-
-// expire is called when the timer of an attempt fires.
-func (d *Deliveries) expire(a *attempt) {
-	if !a.suspend() {
-		d.remove(a)
 	}
 }
 
@@ -77,28 +73,17 @@ func (a *attempt) suspend() (isKept bool) {
 	switch {
 	case silence < admin.MaxSilence: // A request has overtaken the timer.
 		return true
-	case !a.runs(), a.revive != nil:
+	case !a.runs(), silence >= admin.MaxLateness:
 		return false
+	case !a.isExpired:
+		a.isExpired = true
+		a.session.ledger.Suspend(onlyDelivery, errSilent.Error())
+		a.session.endSpans(errSilent)
 	}
 
-	a.revive = a.session.ledger.Suspend(onlyDelivery, errSilent.Error())
-	a.session.endSpans(errSilent)
-	a.expiry.Reset(admin.MaxLateness - silence)
-	return true
-}
-
-// supersede forgets the expired attempt that a has replaced. Otherwise a message that keeps killing its workers would
-// fill the memory with attempts.
-func (d *Deliveries) supersede(a *attempt) {
-	d.mu.Lock()
-	former := d.latest[a.messageName]
-	d.latest[a.messageName] = a
-	d.mu.Unlock()
-
-	// An attempt that has ended stays, so that its end can be sent again.
-	if former != nil && former != a && former.isInProgress() {
-		d.remove(former)
-	}
+	// The check is repeated, so that a message which keeps killing its workers does not fill the memory with attempts.
+	a.expiry.Reset(admin.MaxSilence)
+	return a.session.ledger.CanRevive(onlyDelivery)
 }
 
 // remove forgets an attempt. If it is in progress, its message stays in flight, and can begin again.
@@ -106,9 +91,6 @@ func (d *Deliveries) remove(a *attempt) {
 	d.mu.Lock()
 	if d.attempts[a.name] == a {
 		delete(d.attempts, a.name)
-	}
-	if d.latest[a.messageName] == a {
-		delete(d.latest, a.messageName)
 	}
 	d.mu.Unlock()
 
@@ -124,7 +106,7 @@ func (a *attempt) closeSession() {
 		a.session.Close()
 	}
 	a.session = nil
-	a.revive = nil
+	a.isExpired = false
 }
 
 // release forgets all attempts, because the service or the term has ended.

@@ -145,9 +145,10 @@ func TestOnlyTheLastExpiredAttemptOfAMessageIsKept(t *testing.T) {
 			next.wants(next.begin(), "run")
 		}
 
-		count := func() string { return fmt.Sprint(len(first.deliveries.attempts), len(first.deliveries.latest)) }
-		first.wants(count(), "1 1")
+		count := func() string { return fmt.Sprint(len(first.deliveries.attempts)) }
+		staySilent(admin.MaxSilence)
+		first.wants(count(), "1")
 		staySilent(admin.MaxLateness)
-		first.wants(count(), "0 0")
+		first.wants(count(), "0")
 	})
 }

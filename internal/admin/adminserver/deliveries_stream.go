@@ -78,7 +78,7 @@ func (s *deliveryStream) serveRequests(ctx context.Context, lines *lineio.Reader
 		request := bytes.Clone(line)
 		requests.Go(func() error {
 			head, body, err := s.answer(request)
-			write := func() { _ = out.Write(context.Background(), head, body, false) } // Only a context causes an error.
+			write := func() { _ = out.Write(context.Background(), head, body, false) } // This cannot fail.
 
 			if delay, isDelayed := errors.AsType[*admin.DelayedError](err); isDelayed {
 				delayed.Go(func() {

@@ -225,7 +225,8 @@ func TestDelayedRefusalsLeaveConnectionsFree(t *testing.T) {
 		for range maxConns {
 			go func() {
 				w := httptest.NewRecorder()
-				handler.ServeHTTP(w, httptest.NewRequest(http.MethodPost, admin.DeliveriesBegin, strings.NewReader("{}")))
+				r := httptest.NewRequest(http.MethodPost, admin.DeliveriesBegin, strings.NewReader("{}"))
+				handler.ServeHTTP(w, r)
 				if w.Code == http.StatusServiceUnavailable {
 					refused.Add(1)
 				}
