@@ -544,7 +544,7 @@ var enums = map[string][]string{
 	"Step.kind": {admin.StepWorkflow, admin.StepChannel, admin.StepConsumer, admin.StepService,
 		admin.StepProducer}, "Step.phase": {admin.StepStarted, admin.StepCompleted, admin.StepFailed},
 	"DeliveryAnswer.state": {"run", "busy", "completed", "failed", "permanent"},
-	"DeliveryEnd.outcome":  {"completed", "failed", "permanent"},
+	"DeliveryEnd.outcome":  {"completed", "failed", "permanent", "interrupted"},
 	"EffectEnd.outcome":    {"completed", "failed", "permanent", "interrupted", "unstored"},
 }
 
