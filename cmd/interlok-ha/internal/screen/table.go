@@ -17,8 +17,10 @@ const (
 	// maxColumnWidth limits the width of a table column. A longer cell shifts the rest of its row instead of
 	// being truncated, so that users can still copy its text.
 	maxColumnWidth = 50
-	minWrapWidth   = 24 // the last column wraps in its place only if it gets at least this width
-	columnGap      = "  "
+	// maxIDWidth takes its place in the first column, which names the row. The id of a request has about 70 characters.
+	maxIDWidth   = 200
+	minWrapWidth = 24 // the last column wraps in its place only if it gets at least this width
+	columnGap    = "  "
 )
 
 // UsualColumns is the width of a terminal that does not report one.
@@ -82,6 +84,7 @@ func (out *Page) LongTable(head []string, rows iter.Seq[[]string]) {
 		headings[c.index] = out.Faint(c.name)
 		widths[i] = c.widthUpTo(maxColumnWidth)
 	}
+	widths[0] = columns[0].widthUpTo(maxIDWidth)
 
 	all := func(yield func([]string) bool) {
 		if yield(headings) {

@@ -55,3 +55,14 @@ func TestTablesFitAndLoseNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestHeadingsStandAboveTheirColumnsBehindALongID(t *testing.T) {
+	var out Page
+	out.Table([][]string{{"ID", "STATE"}, {strings.Repeat("x", 69), "done"}, {"o-1", "failed"}})
+
+	for line := range strings.Lines(out.String()) {
+		if at := strings.LastIndexByte(line, ' ') + 1; at != 71 {
+			t.Errorf("the second column of %q begins at %d, want 71", line, at)
+		}
+	}
+}
