@@ -10,7 +10,8 @@ import (
 
 // Cursor is the place of a message in a list. Unlike a number of rows, it stays right while newer messages arrive.
 type Cursor struct {
-	// Rank is the time of the last change in milliseconds since 1970. An exact match adds a bonus to that.
+	// Rank is the time of the last change in milliseconds since 1970. An exact match adds a bonus to that. In a
+	// list of the slowest messages it is the duration in microseconds.
 	Rank int64
 	Key  string
 }

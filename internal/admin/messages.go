@@ -73,7 +73,22 @@ type MessageQuery struct {
 	ExactFirst bool
 	// After makes a list begin after this place; see [MessagePage].Next.
 	After Cursor
+
+	// SlowerThanUs selects the messages whose [Message].TookUs is at least this. With Step, the longest try of that step
+	// counts instead. Either field makes a list begin with the slowest message.
+	SlowerThanUs int64
+	Step         string
+	// FailedStep selects the messages in which this step has failed, and FailedAttempt those in which an attempt has.
+	// A later try may have succeeded.
+	FailedStep    string
+	FailedAttempt bool
+	// FromMs and ToMs limit the four fields above to the attempts and tries that ended at or after FromMs, and before
+	// ToMs. Alone they select the messages with such an attempt. Both are in milliseconds since 1970.
+	FromMs, ToMs int64
 }
+
+// ListsSlowestFirst reports whether a list is sorted by duration, and not by the last change.
+func (q *MessageQuery) ListsSlowestFirst() bool { return q.SlowerThanUs > 0 || q.Step != "" }
 
 // Message describes a message of the hooks, or a run of a workflow.
 type Message struct {
@@ -118,6 +133,11 @@ type Message struct {
 	Started *Time `json:"started"`
 	Updated Time  `json:"updated"`
 	AgeMs   int64 `json:"ageMs"` // time since Updated
+	// TookUs is the duration of the longest attempt that has ended, and for a run the time from its start to its end.
+	// It is 0 if no such time is stored.
+	TookUs int64 `json:"tookUs,omitempty"`
+	// StepTookUs is the duration of the longest try of the step by which a list is selected.
+	StepTookUs int64 `json:"stepTookUs,omitempty"`
 	// Wakes is when a run continues, if it sleeps or waits to try a step again.
 	Wakes *Time `json:"wakes,omitempty"`
 	// Todo has the same meaning as [CacheEntry].Todo. Only the master sets it.
@@ -172,7 +192,7 @@ type MessageSource struct {
 	Warning string `json:"warning,omitempty"`
 }
 
-// MessagePage has the messages that were changed last, the newest first.
+// MessagePage has the messages that were changed last, the newest first, or else the slowest ones.
 type MessagePage struct {
 	Messages []Message `json:"messages"`
 	// Matches is the number of all messages that match the query.
@@ -189,6 +209,9 @@ type MessagePage struct {
 	ErrorsDropped int `json:"errorsDropped,omitempty"`
 	// LabelsDropped is like ErrorsDropped for a search by label, and the messages whose labels were dropped.
 	LabelsDropped int `json:"labelsDropped,omitempty"`
+	// TimesMissing is like ErrorsDropped for the filters by duration and by failure, and the messages whose times are
+	// not all stored.
+	TimesMissing int `json:"timesMissing,omitempty"`
 	// HasOrderKeys says that the cache has a run with an order key that is not done, whether or not it matches. It is
 	// never set if the query selects only messages in flight.
 	HasOrderKeys bool `json:"hasOrderKeys,omitempty"`

@@ -27,8 +27,10 @@ func (reportedKind) State(m *kinds.Entry) string      { return m.StateOfStage() 
 func (reportedKind) Repeated(m *kinds.Entry) []string { return m.Repeated }
 func (reportedKind) MayRepeat(m *kinds.Entry) bool    { return len(m.Repeated) > 0 }
 
-// Describe adds nothing, because such a message has only the facts that all kinds share.
-func (reportedKind) Describe(*kinds.Entry, *admin.Message) {}
+// Describe adds the duration of the longest attempt.
+func (k reportedKind) Describe(m *kinds.Entry, d *admin.Message) {
+	d.TookUs = new(timeTest).longest(k.timesOf(m))
+}
 
 // Search finds nothing, because such a message has no idempotency keys.
 func (reportedKind) Search(string) kinds.Matcher {

@@ -28,6 +28,8 @@ type summary struct {
 	version uint64 // the version of the block
 	groups  []group
 	labels  labelIndex
+	// times is nil until a filter needs it, because it takes longer to compute than the rest.
+	times *timeIndex
 	// hasOrderKeys says that the block has a run with an order key that is not done.
 	hasOrderKeys bool
 }
@@ -58,6 +60,11 @@ func (a *API) traitsOf(m *kinds.Entry) traits {
 // summarise returns the blocks of the cache and their summaries. If ctx ends, the summaries are incomplete, and the
 // next call continues the work.
 func (a *API) summarise(ctx context.Context) (cachetypes.Blocks, []summary) {
+	return a.summariseWith(ctx, false)
+}
+
+// summariseWith is like summarise. With needsTimes, each summary has the index of times.
+func (a *API) summariseWith(ctx context.Context, needsTimes bool) (cachetypes.Blocks, []summary) {
 	s := &a.summaries
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,21 +74,36 @@ func (a *API) summarise(ctx context.Context) (cachetypes.Blocks, []summary) {
 	copy(all, s.blocks)
 	var m kinds.Entry // The selectors make it escape, so all entries share it.
 	for i, version := range blocks.Versions {
-		if (version == 0 || version != all[i].version) && ctx.Err() == nil {
-			all[i] = summary{version: version}
-			blocks.WalkPlaces(i, nil, func(place byte, e *cache.Entry) {
-				if m.Read(e) {
-					all[i].hasOrderKeys = all[i].hasOrderKeys || a.cfg.Runs.NeedsOrder(&m)
-					all[i].add(a.traitsOf(&m), m.Updated)
-					all[i].labels.add(place, &m)
-				}
-			})
-			slices.Sort(all[i].labels)
+		isCurrent := version != 0 && version == all[i].version
+		isComplete := all[i].times != nil || !needsTimes
+		if (isCurrent && isComplete) || ctx.Err() != nil {
+			continue
 		}
+
+		all[i] = summary{version: version}
+		if needsTimes {
+			all[i].times = new(timeIndex)
+		}
+		blocks.WalkPlaces(i, nil, func(place byte, e *cache.Entry) {
+			if m.Read(e) {
+				a.addToSummary(&all[i], place, &m)
+			}
+		})
+		slices.Sort(all[i].labels)
 	}
 
 	s.blocks = all
 	return blocks, all
+}
+
+// addToSummary adds the message m, which has this place in the summary's block.
+func (a *API) addToSummary(s *summary, place byte, m *kinds.Entry) {
+	s.hasOrderKeys = s.hasOrderKeys || a.cfg.Runs.NeedsOrder(m)
+	s.add(a.traitsOf(m), m.Updated)
+	s.labels.add(place, m)
+	if s.times != nil {
+		s.times.add(place, a.timesOf(m))
+	}
 }
 
 // add counts a message with these traits, which was last changed at the time updated.
@@ -112,10 +134,15 @@ type estimate struct {
 // must not be restricted to the messages in flight. now is in milliseconds since 1970.
 func (s *summary) estimate(f *filter, now int64) estimate {
 	hasTextFilter := f.Search != "" || f.OrderKey != "" || f.Label != ""
-	needsContent := hasTextFilter || f.selector != nil
+	needsContent := hasTextFilter || f.selector != nil || f.timeTests != nil
 	e := estimate{exact: !needsContent, newest: math.MinInt64}
 	if f.Label != "" {
 		e.places = s.labels.find(f.labelHash)
+		if e.places == nil {
+			return e
+		}
+	} else if f.timeTests != nil && s.times != nil {
+		e.places = s.times.find(&f.timeTests[0])
 		if e.places == nil {
 			return e
 		}
@@ -127,7 +154,8 @@ func (s *summary) estimate(f *filter, now int64) estimate {
 	for _, g := range s.groups {
 		leastAge := max(0, now-g.newest)
 		greatestAge := max(0, now-g.oldest)
-		if !f.admits(&g.traits) || greatestAge < minAge || leastAge > maxAge {
+		isOutsideAges := greatestAge < minAge || leastAge > maxAge
+		if !f.admits(&g.traits) || isOutsideAges || g.newest < f.FromMs {
 			continue
 		}
 

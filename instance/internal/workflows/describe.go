@@ -45,6 +45,8 @@ func (k Runs) Phase(m *kinds.Entry) string {
 // Describe adds what the header of a run says, and the steps that were repeated, are in doubt or have failed.
 func (k Runs) Describe(m *kinds.Entry, d *admin.Message) {
 	k.describeHeader(m, d)
+	whole, _ := tryOfRun(m)
+	d.TookUs = whole.TookUs
 
 	journal := k.journalWithSetbacks(m)
 	d.Repeated = kinds.ListOrNil(repeatedStepsOf(m, journal))

@@ -66,6 +66,13 @@ func messageFilters(q *admin.MessageQuery) *flag.FlagSet {
 	params.BoolVar(&q.Deep, "deep", false, "")
 	apihttp.IntParam(params, &q.OlderMs, "olderMs", math.MaxInt64)
 	apihttp.IntParam(params, &q.NewerMs, "newerMs", math.MaxInt64)
+
+	apihttp.IntParam(params, &q.SlowerThanUs, "slowerThanUs", math.MaxInt64)
+	params.StringVar(&q.Step, "step", "", "")
+	params.StringVar(&q.FailedStep, "failedStep", "", "")
+	params.BoolVar(&q.FailedAttempt, "failedAttempt", false, "")
+	apihttp.IntParam(params, &q.FromMs, "fromMs", math.MaxInt64)
+	apihttp.IntParam(params, &q.ToMs, "toMs", math.MaxInt64)
 	return params
 }
 

@@ -167,6 +167,30 @@ var parameters = map[string]object{
 		"description": "Select only messages that were changed at most this many milliseconds ago",
 		"schema":      object{"type": "integer", "minimum": 1},
 	},
+	"slowerThanUs": {
+		"description": "Select only messages whose `tookUs` is at least this, and list the slowest first",
+		"schema":      object{"type": "integer", "minimum": 1},
+	},
+	"timedStep": {
+		"name": "step", "description": "Select and sort by the longest try of this step, in place of `tookUs`",
+		"schema": object{"type": "string"},
+	},
+	"failedStep": {
+		"description": "Select only messages in which this step has failed, also if a later try has succeeded",
+		"schema":      object{"type": "string"},
+	},
+	"failedAttempt": {
+		"description": "Select only messages in which an attempt has failed, and runs that have failed or are given up",
+		"schema":      object{"type": "boolean"},
+	},
+	"fromMs": {
+		"description": "Count only the attempts and tries that ended at or after this time, in milliseconds since 1970",
+		"schema":      object{"type": "integer", "minimum": 1},
+	},
+	"toMs": {
+		"description": "Count only the attempts and tries that ended before this time, in milliseconds since 1970",
+		"schema":      object{"type": "integer", "minimum": 1},
+	},
 	"messageState": {
 		"name": "state",
 		"description": "Select only messages in this state. `in-flight` includes `running` and `given-up`. " +
@@ -375,7 +399,7 @@ var otherOperations = []operation{
 		summary: "List messages and runs, the most recently changed first",
 		params: []string{
 			"messageState", "phase", "workflow", "orderKey", "label", "search", "deep", "olderMs", "newerMs",
-			"messageLimit",
+			"slowerThanUs", "timedStep", "failedStep", "failedAttempt", "fromMs", "toMs", "messageLimit",
 			"inLabels", "exactFirst", "messageAfter",
 		},
 		answers: map[int]any{200: admin.MessagePage{}},
@@ -389,6 +413,7 @@ var otherOperations = []operation{
 		summary: "Stream all messages and runs, one on each line. They are unsorted unless you pass `newest`",
 		params: []string{
 			"messageState", "phase", "workflow", "orderKey", "label", "search", "deep", "olderMs", "newerMs", "newest",
+			"slowerThanUs", "timedStep", "failedStep", "failedAttempt", "fromMs", "toMs",
 		},
 		answers: map[int]any{200: admin.Message{}}, kind: ndjson,
 		tries: []try{{admin.MessagesAll, "", 200}, {admin.MessagesAll + "?limit=1", "", 400}},

@@ -29,7 +29,8 @@ func TestRunThatCompensatesIsNotCalledCancelled(t *testing.T) {
 }
 
 func TestEmptyListKeepsItsHeadings(t *testing.T) {
-	const want = "ID  STATE  WORKFLOW  STEP  AGE  DOUBT  REPEATED  UNFINISHED  TO DO  PHASE  PARTS  BEHIND  ERROR\n"
+	const want = "ID  STATE  WORKFLOW  STEP  AGE  TOOK  STEP TOOK  DOUBT  REPEATED  UNFINISHED  TO DO  PHASE  " +
+		"PARTS  BEHIND  ERROR\n"
 	if got, _ := runMessages(t, admin.MessagePage{}, "table", "ls"); got != want {
 		t.Errorf("an empty list is %q, want %q", got, want)
 	}

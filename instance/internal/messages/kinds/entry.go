@@ -17,6 +17,9 @@ type Entry struct {
 	Cached cache.Entry
 	// Archived says that the message was evicted and comes from the archive. Cached then has only its key.
 	Archived bool
+
+	times    Times
+	hasTimes bool
 }
 
 // Read replaces m by the message or run in an entry of the cache. It returns false for a note and for a user's entry.
@@ -25,6 +28,7 @@ func (m *Entry) Read(e *cache.Entry) bool {
 	m.Envelope, err = codec.Decode(e.Value)
 	m.Cached = *e
 	m.Archived = false
+	m.hasTimes = false
 
 	if m.Updated == 0 {
 		m.Updated = time.Now().Add(-e.Age).UnixMilli()

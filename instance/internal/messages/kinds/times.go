@@ -1,0 +1,27 @@
+package kinds
+
+// Try is an attempt of a message, or one try of a step, that has ended.
+type Try struct {
+	// Step is empty for an attempt. A run counts as one attempt, from its start to its end.
+	Step string
+	// EndedMs is in milliseconds since 1970. TookUs is 0 if the duration is not stored.
+	EndedMs, TookUs int64
+	HasFailed       bool
+}
+
+// Times has what is stored about the attempts and steps of a message.
+type Times struct {
+	Tries []Try
+	// These fields say that Tries may lack the duration of an attempt, the duration of a step, or a failure.
+	LacksAttempts, LacksSteps, LacksFailures bool
+}
+
+// Times returns the times of the entry, whose kind is k. The result is valid until the next call of [Entry.Read].
+func (m *Entry) Times(k Kind) *Times {
+	if !m.hasTimes {
+		m.times = Times{Tries: m.times.Tries[:0]}
+		k.ReadTimes(m, &m.times)
+		m.hasTimes = true
+	}
+	return &m.times
+}

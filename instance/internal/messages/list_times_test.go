@@ -1,0 +1,173 @@
+package messages
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// relay reports a message whose steps charge and ship took the given times.
+func (m *master) relay(id string, charge, ship time.Duration) {
+	m.t.Helper()
+	ended := func(kind, name string, took time.Duration) admin.Step {
+		return admin.Step{ID: id, Kind: kind, Step: name, Phase: admin.StepCompleted, TookUs: new(took.Microseconds())}
+	}
+	_, err := m.steps.Report(m.t.Context(), []admin.Step{
+		{ID: id, Kind: admin.StepWorkflow, Step: "relay", Phase: admin.StepStarted},
+		ended(admin.StepService, "charge", charge),
+		ended(admin.StepService, "ship", ship),
+		ended(admin.StepWorkflow, "relay", charge+ship),
+	})
+	m.must(err)
+}
+
+// wantListed checks the ids that the master and the slave list, and their order. It returns the slave's page.
+func (m *master) wantListed(q admin.MessageQuery, want ...string) (p admin.MessagePage) {
+	m.t.Helper()
+	q.Limit = 100
+	for _, a := range m.both() {
+		p = a.List(m.t.Context(), q)
+		var got []string
+		for _, found := range p.Messages {
+			got = append(got, found.ID)
+		}
+		if !slices.Equal(got, want) || p.Matches != len(want) {
+			m.t.Fatalf("%+v lists %q of %d matches, want %q", q, got, p.Matches, want)
+		}
+	}
+	return p
+}
+
+// dropTimes removes the times of a message's steps, as a cache does that runs short of memory.
+func (m *master) dropTimes(id string) {
+	m.t.Helper()
+	e, _ := m.entries.PeekMessage(id)
+	msg, err := codec.Decode(e.Value)
+	m.must(err)
+
+	msg.DropTrace()
+	value, err := msg.MarshalBinary()
+	m.must(err)
+	_, err = m.entries.Write(m.t.Context(), id, value, e.InFlight)
+	m.must(err)
+}
+
+func TestSlowestMessagesComeFirst(t *testing.T) {
+	const minute = 60_000_000
+	m := newMaster(t)
+	m.relay("slow-charge", 3*time.Hour, time.Second)
+	m.relay("slower-ship", time.Second, 2*time.Hour)
+	m.relay("slow-ship", time.Second, 90*time.Minute)
+	m.relay("quick", time.Second, 2*time.Second)
+
+	p := m.wantListed(admin.MessageQuery{SlowerThanUs: minute}, "slow-charge", "slower-ship", "slow-ship")
+	if took := p.Messages[0].TookUs; took < 180*minute || took > 181*minute {
+		t.Errorf("the slowest message took %d µs, want three hours", took)
+	}
+
+	p = m.wantListed(admin.MessageQuery{Step: "ship", SlowerThanUs: 90 * minute}, "slower-ship", "slow-ship")
+	if took := p.Messages[0].StepTookUs; took != 120*minute {
+		t.Errorf("the slowest shipment took %d µs, want two hours", took)
+	}
+
+	m.wantListed(admin.MessageQuery{Step: "ship"}, "slower-ship", "slow-ship", "quick", "slow-charge")
+	m.wantListed(admin.MessageQuery{Step: "ship", SlowerThanUs: 90*minute + 1}, "slower-ship")
+	m.wantListed(admin.MessageQuery{Step: "ship", SlowerThanUs: minute, Search: "slow-"}, "slow-ship")
+	m.wantListed(admin.MessageQuery{Step: "ship", State: admin.MessageFailed})
+
+	q := admin.MessageQuery{Step: "ship", Limit: 1}
+	m.must(q.After.Set(m.List(t.Context(), q).Next))
+	if next := m.List(t.Context(), q); next.Messages[0].ID != "slow-ship" {
+		t.Errorf("the second page has %q, want slow-ship", next.Messages[0].ID)
+	}
+
+	m.dropTimes("slower-ship")
+	p = m.wantListed(admin.MessageQuery{Step: "ship", SlowerThanUs: minute}, "slow-ship")
+	if p.TimesMissing != 1 {
+		t.Errorf("%d messages lack their times, want 1", p.TimesMissing)
+	}
+}
+
+func TestSpanSelectsByTheEndOfAStep(t *testing.T) {
+	m := newMaster(t)
+	m.relay("early", time.Second, 2*time.Hour) // Its charge has ended two hours before its last change.
+	m.relay("late", 2*time.Second, time.Second)
+	hourAgo := time.Now().Add(-time.Hour).UnixMilli()
+
+	m.wantListed(admin.MessageQuery{Step: "charge", FromMs: hourAgo}, "late")
+	m.wantListed(admin.MessageQuery{Step: "charge", ToMs: hourAgo}, "early")
+	m.wantListed(admin.MessageQuery{ToMs: hourAgo})
+}
+
+func TestLongestAttemptAndFailedStepSurviveARetry(t *testing.T) {
+	m := newMaster(t)
+	m.order("fine", nil)
+	_ = m.profiler.Workflow("orders").Deliver(t.Context(), "retried", func(ctx context.Context) error {
+		_, err := profiler.Effect(ctx, "ship", "", func(context.Context, string) (string, error) {
+			time.Sleep(20 * time.Millisecond)
+			return "", errors.New("timeout")
+		})
+		return err
+	})
+	m.order("retried", nil)
+
+	p := m.wantListed(admin.MessageQuery{FailedStep: "ship"}, "retried")
+	if got := p.Messages[0]; got.State != admin.MessageDone || got.TookUs < 20_000 {
+		t.Errorf("the message is %s after %d µs, want done, and the time of its first attempt", got.State, got.TookUs)
+	}
+	m.wantListed(admin.MessageQuery{FailedAttempt: true}, "retried")
+	m.wantListed(admin.MessageQuery{FailedStep: "charge"})
+
+	// The story has the failure too.
+	m.dropTimes("retried")
+	m.dropTimes("fine")
+	if p := m.wantListed(admin.MessageQuery{FailedStep: "ship"}, "retried"); p.TimesMissing != 0 {
+		t.Errorf("%d messages may have failed unseen, want none", p.TimesMissing)
+	}
+}
+
+func TestRunsAreSelectedByTheirTimes(t *testing.T) {
+	m := newMaster(t)
+	tasks := m.work()
+	run := func(id, step string, ends ...flowapi.Report) flowapi.Task {
+		m.start("w", id)
+		task := <-tasks
+		for i, end := range ends {
+			m.step(task, fmt.Sprint(step, "#", i+1), end)
+		}
+		return task
+	}
+	completed := flowapi.Report{Op: flowapi.OpComplete}
+
+	run("quoted", `say "hi"`, completed)
+	run("failing", "ship", flowapi.Report{Op: flowapi.OpFail, Error: "no", Permanent: true})
+	task := run("ended", "pack", completed, completed)
+	_, err := m.engine.Report(t.Context(), flowapi.Report{Attempt: task.Attempt, Op: flowapi.OpGiveUp, Error: "no"})
+	m.must(err)
+
+	m.wantListed(admin.MessageQuery{Step: `say "hi"`}, "quoted")
+	m.wantListed(admin.MessageQuery{FailedStep: "ship"}, "failing")
+	m.wantListed(admin.MessageQuery{FailedStep: "pack"})
+	m.wantListed(admin.MessageQuery{SlowerThanUs: 1}, "ended")
+
+	got := m.wantListed(admin.MessageQuery{Step: "pack"}, "ended").Messages[0]
+	if want := max(1, got.Updated.Sub(got.Started.Time).Microseconds()); got.TookUs != want {
+		t.Errorf("the run took %d µs, want %d", got.TookUs, want)
+	}
+
+	var longest int64
+	for _, e := range m.show("ended", false).Timeline {
+		longest = max(longest, e.TookUs)
+	}
+	if got.StepTookUs != longest {
+		t.Errorf("the step took %d µs, want %d", got.StepTookUs, longest)
+	}
+}

@@ -1,0 +1,93 @@
+package messages
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+)
+
+// ReadTimes collects the times of a message from its story and its trace.
+func (reportedKind) ReadTimes(m *kinds.Entry, t *kinds.Times) {
+	if m.Archived { // The archive keeps no times.
+		return
+	}
+
+	r := m.Record()
+	timings := m.Trace(r.Effects).Timings
+	for _, s := range timings {
+		if s.Outcome != "" {
+			ended := (s.Began + s.Took) / 1000
+			t.Tries = append(t.Tries, kinds.Try{
+				Step: s.Name, EndedMs: ended, TookUs: s.Took, HasFailed: isFailure(s.Outcome),
+			})
+		}
+	}
+
+	hasSteps := len(r.Effects) > 0 || len(m.Steps) > 0 || (m.Step != "" && m.Step != m.Workflow)
+	lacksFirstAttempt := len(timings) == 0 || timings[0].Attempt > 1
+	t.LacksSteps = (hasSteps && lacksFirstAttempt) || len(timings) == record.MaxTimings
+
+	changed := m.Updated - r.Rested.Milliseconds()
+	if m.Attempts == 1 && m.HasSucceededAtOnce() { // This spares nearly all messages the work for a story.
+		t.Tries = append(t.Tries, tryOfAttempt(&record.Attempt{Number: 1, Began: m.Started, Ended: changed}, timings))
+		return
+	}
+
+	story := codec.StoryOf(&r)
+	if len(story.Attempts) > 0 && endsWithLastChange(&r) {
+		story.Last().Ended = changed
+	}
+	t.LacksAttempts = len(story.Attempts) < int(m.Attempts)
+	t.LacksFailures = t.LacksSteps && (t.LacksAttempts || story.Dropped)
+
+	for _, a := range story.Attempts {
+		t.Tries = appendUntimedFailures(t.Tries, &a, timings, cmp.Or(a.Ended, changed))
+
+		mayGoOn := a.Number == m.Attempts && r.Open
+		if a.Began != 0 && a.Ended != 0 {
+			t.Tries = append(t.Tries, tryOfAttempt(&a, timings))
+		} else if !mayGoOn {
+			t.LacksAttempts = true
+		}
+	}
+}
+
+func isFailure(o record.Outcome) bool { return o == record.Failed || o == record.Permanent }
+
+// endsWithLastChange reports whether the last change of a message was the end of its last attempt. The story has the
+// end of an attempt only if that is a delivery's, and has failed.
+func endsWithLastChange(r *record.Record) bool {
+	isReportedFailure := r.Kind != record.Delivery && r.Stage() == record.StageFailed && !r.WasDropped()
+	return r.Stage() == record.StageDone || isReportedFailure
+}
+
+// tryOfAttempt converts an attempt that has ended. It lasts at least as long as its steps, because a program may have
+// reported all of them at the end.
+func tryOfAttempt(a *record.Attempt, timings []record.Timing) kinds.Try {
+	took := max(1, (a.Ended-a.Began)*1000)
+	if i := slices.IndexFunc(timings, func(s record.Timing) bool { return s.Attempt == a.Number }); i >= 0 {
+		for _, s := range timings[i:] {
+			if s.Attempt == a.Number {
+				took = max(took, s.Began+s.Took-timings[i].Began)
+			}
+		}
+	}
+	return kinds.Try{EndedMs: a.Ended, TookUs: took, HasFailed: a.Error != ""}
+}
+
+// appendUntimedFailures appends the failed steps of an attempt that only the story has. They get the time ended.
+func appendUntimedFailures(all []kinds.Try, a *record.Attempt, timings []record.Timing, ended int64) []kinds.Try {
+	acts, _ := timedActs(a, timings)
+	for _, act := range acts {
+		if isFailure(act.Outcome) && act.timing.Outcome == "" {
+			all = append(all, kinds.Try{Step: act.Name, EndedMs: ended, HasFailed: true})
+		}
+	}
+	return all
+}
+
+// timesOf returns the stored times of a message or a run.
+func (a *API) timesOf(m *kinds.Entry) *kinds.Times { return m.Times(a.kindOf(m)) }
