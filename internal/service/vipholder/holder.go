@@ -79,8 +79,7 @@ type system interface {
 	probe(list []vip.Address, wait func()) (traffic, error)
 }
 
-// Holder keeps the floating addresses on this machine from the call of Hold to that of Release. A nil
-// Holder has no addresses.
+// Holder keeps the floating addresses on this machine from the call of Hold to that of Release.
 type Holder struct {
 	cfg Config
 	sys system
@@ -116,9 +115,6 @@ func New(cfg Config) (*Holder, error) {
 
 // Hold adds the floating addresses in the background, and keeps them until Release. It does not block.
 func (h *Holder) Hold() {
-	if h == nil {
-		return
-	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
@@ -163,10 +159,6 @@ func (h *Holder) keepRenewing(ctx context.Context, waiters <-chan func()) {
 // Wait waits until the floating addresses have been set, or could not be set. They are set anew for each call, because
 // the keeper removes them when the lease expires, and the lease may have been renewed since.
 func (h *Holder) Wait() {
-	if h == nil {
-		return
-	}
-
 	hold := h.hold.Load()
 	if hold == nil {
 		return
@@ -267,9 +259,6 @@ func (h *Holder) untilExpiry(pause time.Duration) time.Duration {
 
 // Release removes the floating addresses from this machine, and returns when they have gone.
 func (h *Holder) Release() {
-	if h == nil {
-		return
-	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
@@ -299,9 +288,4 @@ func Remove(list []vip.Address) error {
 }
 
 // Unfit calls the function [Unfit] for the addresses of h.
-func (h *Holder) Unfit() string {
-	if h == nil {
-		return ""
-	}
-	return Unfit(h.cfg.Addresses)
-}
+func (h *Holder) Unfit() string { return Unfit(h.cfg.Addresses) }

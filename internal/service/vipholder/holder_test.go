@@ -193,8 +193,6 @@ func TestRelease(t *testing.T) {
 				t.Errorf("%d announcements of 2 addresses in 25 s, want one every 2 s", said)
 			}
 		}
-		var none *Holder
-		none.Release()
 	})
 }
 

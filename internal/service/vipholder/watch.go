@@ -93,9 +93,6 @@ type findings struct {
 
 // Rivals returns the other machines that answer for the addresses while they are held here.
 func (h *Holder) Rivals() []Rival {
-	if h == nil {
-		return nil
-	}
 	if f := h.found.Load(); f != nil && f.owner.hold == h.hold.Load() {
 		return f.rivals
 	}
@@ -106,9 +103,6 @@ func (h *Holder) Rivals() []Rival {
 // the list when the master changes, until it answers again. If this instance becomes master, the address stays until a
 // query arrives on its interface, because the cause may be on this machine.
 func (h *Holder) Silences() []Silence {
-	if h == nil {
-		return nil
-	}
 	if f := h.found.Load(); f != nil {
 		return f.silences
 	}
@@ -117,10 +111,6 @@ func (h *Holder) Silences() []Silence {
 
 // Watch probes for the addresses until ctx ends, and then returns nil.
 func (h *Holder) Watch(ctx context.Context) error {
-	if h == nil {
-		return nil
-	}
-
 	w := &watcher{}
 	for _, a := range h.cfg.Addresses {
 		w.records = append(w.records, &addressRecord{Address: a, answered: map[string]bool{}})
