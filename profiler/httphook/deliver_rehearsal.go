@@ -19,8 +19,7 @@ import (
 // whyNoRestart returns why a handler that writes to rec cannot begin again, or "" if it can.
 func whyNoRestart(rec *recorder) string {
 	if rec.gin != nil {
-		return "Gin runs its handlers only once for a request; " +
-			"put the middleware around the engine"
+		return "Gin runs its handlers only once for a request; put the middleware around the engine"
 	}
 	return ""
 }

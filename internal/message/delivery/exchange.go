@@ -76,7 +76,7 @@ type Declaration struct {
 	// MayRestart says that the function passed to Deliver gives the handler a fresh input and response in each call.
 	// Only then is the handler rehearsed.
 	MayRestart bool
-	// WhyNoRestart may say why MayRestart is false, and what the developer can do about that.
+	// WhyNoRestart has to be set if MayRestart is false. It says why, and what the developer can do about that.
 	WhyNoRestart string
 }
 
