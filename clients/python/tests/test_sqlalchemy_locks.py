@@ -22,6 +22,7 @@ from interlok_ha import _sqlalchemy_locks, _sqlalchemy_writes, testing
 try:
     import psycopg
     from sqlalchemy import Connection, create_engine, event, text
+    from sqlalchemy.exc import SQLAlchemyError
     from sqlalchemy.ext.asyncio import create_async_engine
     from sqlalchemy.orm import Session
     from sqlalchemy.util import await_only
@@ -180,6 +181,18 @@ class Psycopg(unittest.TestCase):
             sql(CALL)(db)
 
         self.assertEqual(self.outcome(call_after_commit, caller=sql(INSERT)), (True, [1, 2]))
+
+    def test_commit_fails_if_the_check_has_found_the_connection_lost(self) -> None:
+        def read_until_the_server_hangs_up(db: Connection) -> None:
+            sql(READ)(db)
+            admin.execute("SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE state ~ '^idle in'")
+
+        def commit(db: Connection) -> None:
+            with self.assertRaises(SQLAlchemyError):
+                db.commit()
+
+        outcome = self.outcome(read_until_the_server_hangs_up, caller=sql(INSERT), after=commit)
+        self.assertEqual(outcome, (False, [1]))
 
     def test_check_opens_no_transaction(self) -> None:
         in_transaction = []

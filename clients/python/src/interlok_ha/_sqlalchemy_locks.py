@@ -23,10 +23,19 @@ def write_locks(connection: Any) -> Locks | None:
             case "postgresql", "psycopg" | "psycopg2":
                 return _query(connection) if driver.info.transaction_status else set()
             case "postgresql", "asyncpg":
-                return _query(connection) if driver.is_in_transaction() else set()
+                return _query_asyncpg(connection, driver) if driver.is_in_transaction() else set()
             case "sqlite", _ if not driver.in_transaction:
                 return set()
     return None
+
+
+def _query_asyncpg(connection: Any, driver: Any) -> Locks:
+    """Invalidate a connection that the query finds lost. Otherwise SQLAlchemy would skip its commit in silence."""
+    try:
+        return _query(connection)
+    finally:
+        if driver.is_closed():
+            connection.invalidate()
 
 
 def _query(connection: Any) -> Locks:
