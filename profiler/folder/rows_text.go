@@ -24,7 +24,7 @@ var (
 		"save the file in that encoding, or as UTF-8 with a byte order mark")
 	errIsUTF8 = errors.New("is UTF-8, but folder.Format.Encoding declares another encoding; save the file with a " +
 		"byte order mark, or give its sender a Pattern and a Format of its own")
-	errIsMixed = errors.New("is UTF-8, but other rows are not; save the whole file in one encoding")
+	errIsMixed = errors.New("is UTF-8, but other rows are not; save the whole file as UTF-8 with a byte order mark")
 )
 
 // fileText is the content of a file as UTF-8, with "\n" for each line end.
