@@ -5,6 +5,7 @@
 //
 //	record    says what is known about a message. It has no bytes, no lock and no store.
 //	codec     turns a value of the cache into a record, and back. Only it knows the stored conventions.
+//	delivery  has what the profiler, its adapters and the ledger share about a delivered message.
 //	call      has one type for each thing that a program can ask, and its line on the stream.
 //	ledger    decides whether a message or an effect may run, and makes each change of a record.
 //	stream    carries a program's calls to the ledger of its instance.

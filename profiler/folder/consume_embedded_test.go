@@ -11,7 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// This test is not in package consumer, because the modules that import it would get the cache into their go.sum.
+// This test is not in package adapter, because the modules that import it would get the cache into their go.sum.
 func TestEmbeddedConsumerOpensOnlyDuringATerm(t *testing.T) {
 	system.MostlyWaits(t)
 	c := hatest.New(t, 2, ha.Config{Lease: 2 * time.Second}, nil)

@@ -20,7 +20,7 @@ const (
 	orderDone = "done:"
 )
 
-// mergeOrders is the [cache.Config].Merge of the lab.
+// mergeOrders is the [cache.Format].Merge of the lab.
 func mergeOrders(current, diverged []byte) (merged []byte, inFlight bool) {
 	for _, value := range [][]byte{current, diverged} {
 		if bytes.HasPrefix(value, []byte(orderDone)) {

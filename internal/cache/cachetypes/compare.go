@@ -51,7 +51,7 @@ type Version struct {
 // Gap says which writes of a cache file a log lacks. A removal counts as a write.
 type Gap int
 
-// The results of cache.Cache.CompareDir.
+// The results of cache.Internal.CompareDir.
 const (
 	NoGap      Gap = iota
 	GapInTerm      // the log has the term of the file's last write, but not that write
