@@ -38,6 +38,8 @@ func (n *Node) answerPeer(from netip.AddrPort, q cachetypes.Question) []byte {
 		return n.about().Encode()
 	case peerinfo.History:
 		return peerinfo.Answer{History: n.history.View()}.Encode()
+	case peerinfo.Running:
+		return n.messages.AnswerRunning()
 	}
 	return n.profile.Answer(from, q)
 }

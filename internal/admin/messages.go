@@ -140,8 +140,11 @@ type Message struct {
 	StepTookUs int64 `json:"stepTookUs,omitempty"`
 	// Wakes is when a run continues, if it sleeps or waits to try a step again.
 	Wakes *Time `json:"wakes,omitempty"`
-	// Todo has the same meaning as [CacheEntry].Todo. Only the master sets it.
+	// Todo has the same meaning as [CacheEntry].Todo. A slave sets it only for a message that the master is processing.
 	Todo string `json:"todo,omitempty"`
+	// MaybeRunning says that the last attempt has not ended, and that this slave could not ask the master whether it
+	// goes on. The message then gets no advice.
+	MaybeRunning bool `json:"maybeRunning,omitempty"`
 	// Error is the last error. A list has only its beginning.
 	Error string `json:"error,omitempty"`
 	// ChangedBy is set in a slave's answer to a retry or a cancel. It names the master that has made the change.
@@ -287,7 +290,7 @@ type MessageEvent struct {
 	// the name and the id of an effect, or says what is missing.
 	Label string `json:"label,omitempty"`
 	// Time is when the step began, by the clock of Instance. A message of the hooks has the times of its steps in
-	// [MessageDetail].Story, for up to 32 steps.
+	// [MessageDetail].Story, for up to 32 steps. An interruption has the end of its master's term, if it ended then.
 	Time *Time `json:"time,omitempty"`
 	// TookUs is how long the step took. It is 0 if the step has not ended, or its time is not known.
 	TookUs int64 `json:"tookUs,omitempty"`

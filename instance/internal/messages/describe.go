@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
+	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/cacheentry"
 )
@@ -63,8 +64,17 @@ func (a *API) describe(m *kinds.Entry, master bool) admin.Message {
 	if strings.Contains(d.Error, d.StepError) {
 		d.StepError = ""
 	}
-	if troubles := a.troubles(m); len(troubles) > 0 {
-		d.Unfinished = troubles[0].Case.String()
+	if !a.mayBeUnfinished(m) {
+		return d
+	}
+
+	known, verdict := a.classify(m)
+	if len(verdict.Troubles) > 0 {
+		d.Unfinished = verdict.Troubles[0].Case.String()
+	}
+	d.MaybeRunning = known.Unconfirmed
+	if known.OnSlave && known.Runs && !known.Unconfirmed {
+		d.Todo = admin.TodoWait
 	}
 	return d
 }
@@ -72,6 +82,7 @@ func (a *API) describe(m *kinds.Entry, master bool) admin.Message {
 // Show returns all that this instance knows of a message.
 func (a *API) Show(ctx context.Context, of admin.MessageRef, brief bool) (d admin.MessageDetail, err error) {
 	d.MessageSource = a.source(ctx)
+	a.askMaster(ctx)
 	f, err := a.find(of, d.MessageSource, a.findByName)
 	if admin.KindOf(err) == admin.KindUnknown {
 		if owner, found := a.findByEffect(ctx, of); found {
@@ -86,6 +97,11 @@ func (a *API) Show(ctx context.Context, of admin.MessageRef, brief bool) (d admi
 	d.Message = a.describe(&f, a.cfg.Cache.Status().Master)
 	if err := a.ownerOf(&f).Show(&f, &d); err != nil {
 		return d, err
+	}
+
+	a.dateInterruptions(ctx, &d)
+	if d.Run {
+		d.Findings = stuck.AdviseRun(&d.Message, a.cfg.Target)
 	}
 
 	surround := func(before, after string) {

@@ -183,21 +183,6 @@ func TestCancelStaysInTheStoryOfAnOrderThatIsCompletedNevertheless(t *testing.T)
 	m.expectStory("o-1", "ship completed, cancelled, done>")
 }
 
-func TestSlaveSaysOnlyWhatItsCopyShows(t *testing.T) {
-	m := newMaster(t)
-	program := m.cfg.Ledger.NewSession()
-	program.Post(&call.Begin{Workflow: "orders", Message: "o-1"})
-	program.Post(&call.Effect{Name: "ship"})
-	program.Close()
-
-	slave := m.both()[1]
-	slave.clockOffset = 2 * stuck.StallTime
-	d, err := slave.Show(t.Context(), admin.MessageRef{ID: "o-1"}, true)
-	m.must(err)
-	wantOrder(t, d.Now, keyOf("o-1", "ship"), "Only the master knows")
-	wantPart(t, d.Effects, "State:in-doubt")
-}
-
 func TestRefundedRequestWithAConflictNeedsNoOperator(t *testing.T) {
 	for name, tt := range map[string]struct {
 		shipment, refund error

@@ -1,6 +1,8 @@
 package messages
 
 import (
+	"cmp"
+	"math"
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
@@ -15,10 +17,13 @@ type timeTest struct {
 	from, upTo int64 // See FromMs and ToMs in [admin.MessageQuery].
 }
 
+// anyAttempt accepts each attempt that has ended.
+var anyAttempt = timeTest{upTo: math.MaxInt64}
+
 // timeTestsOf returns the conditions of a query that concern the stored times.
 func timeTestsOf(q *admin.MessageQuery) (all []timeTest) {
 	add := func(t timeTest) {
-		t.from, t.upTo = q.FromMs, q.ToMs
+		t.from, t.upTo = q.FromMs, cmp.Or(q.ToMs, math.MaxInt64)
 		all = append(all, t)
 	}
 
@@ -41,7 +46,7 @@ func timeTestsOf(q *admin.MessageQuery) (all []timeTest) {
 
 // accepts reports whether a try meets the condition.
 func (t *timeTest) accepts(try kinds.Try) bool {
-	isInSpan := try.EndedMs >= t.from && (t.upTo == 0 || try.EndedMs < t.upTo)
+	isInSpan := try.EndedMs >= t.from && try.EndedMs < t.upTo
 	hasOutcome := try.HasFailed || !t.hasFailed
 	return try.Step == t.step && try.TookUs >= t.leastUs && hasOutcome && isInSpan
 }
@@ -57,14 +62,14 @@ func (t *timeTest) longest(times *kinds.Times) (tookUs int64) {
 }
 
 // mayMiss reports whether a try that is not stored might have met the condition.
-func (t *timeTest) mayMiss(times *kinds.Times) bool {
+func (t *timeTest) mayMiss(lacks kinds.Lacks) bool {
 	switch {
 	case t.step == "":
-		return times.LacksAttempts
+		return lacks.Attempts
 	case t.hasFailed:
-		return times.LacksFailures
+		return lacks.Failures
 	}
-	return times.LacksSteps
+	return lacks.Steps
 }
 
 // matchTimes reports whether a message meets all conditions on its times. lacksTimes says that it does not, but that
@@ -78,7 +83,7 @@ func (a *API) matchTimes(f *filter, m *kinds.Entry) (ok, lacksTimes bool) {
 		if slices.ContainsFunc(times.Tries, test.accepts) {
 			continue
 		}
-		if isOutsideSpan || !test.mayMiss(times) {
+		if isOutsideSpan || !test.mayMiss(times.Lacks) {
 			return false, false
 		}
 		lacksTimes = true

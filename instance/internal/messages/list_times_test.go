@@ -96,6 +96,38 @@ func TestSlowestMessagesComeFirst(t *testing.T) {
 	}
 }
 
+// A list counts most matches from the summaries of the blocks, and has to agree with reading each message.
+func TestSlowestOfManyBlocksAgreeWithAWalk(t *testing.T) {
+	m := newMaster(t)
+	for i := range 1000 {
+		m.relay(fmt.Sprint("m", i), time.Second, time.Duration(i*7919%1000+1)*time.Minute)
+	}
+	m.order("other", nil)
+	m.dropTimes("m500")
+
+	for _, q := range []admin.MessageQuery{
+		{Step: "ship"},
+		{Step: "ship", Workflow: "relay", SlowerThanUs: time.Hour.Microseconds()},
+		{Step: "ship", Search: "m1"},
+		{Step: "charge", FromMs: time.Now().Add(-5 * time.Hour).UnixMilli()},
+	} {
+		var want []int64
+		m.Walk(t.Context(), q, func(found admin.Message) bool {
+			want = append(want, found.StepTookUs)
+			return true
+		})
+		slices.Sort(want)
+		slices.Reverse(want)
+
+		q.Limit = 2
+		p := m.List(t.Context(), q)
+		got := []int64{p.Messages[0].StepTookUs, p.Messages[1].StepTookUs}
+		if p.Matches != len(want) || !slices.Equal(got, want[:2]) {
+			t.Errorf("%+v lists %v of %d matches, want %v of %d", q, got, p.Matches, want[:2], len(want))
+		}
+	}
+}
+
 func TestSpanSelectsByTheEndOfAStep(t *testing.T) {
 	m := newMaster(t)
 	m.relay("early", time.Second, 2*time.Hour) // Its charge has ended two hours before its last change.

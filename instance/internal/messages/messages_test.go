@@ -1,6 +1,7 @@
 package messages
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -91,6 +92,7 @@ func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 	m.must(err)
 	onSlave.Ledger = onSlave.Mirror.Deliveries().(ledger.Keeper).Ledger()
 	onSlave.Notices = new(notices.Board)
+	onSlave.AskMaster = func(context.Context) ([]byte, error) { return m.AnswerRunning(), nil }
 	slaveEngine := runs.New(runs.Config{Cache: slave.Internal(), Entries: defaultCache(slave), Instance: "b"})
 	m.slave, err = newAPI(slaveEngine, onSlave)
 	m.must(err)
@@ -117,6 +119,10 @@ func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 func newAPI(engine *runs.Engine, cfg Config) (*API, error) {
 	cfg.Engine = engine
 	cfg.Leads = engine.Leads
+	cfg.Terms = func(context.Context) []admin.Term { return nil }
+	if cfg.AskMaster == nil {
+		cfg.AskMaster = func(context.Context) ([]byte, error) { return nil, cache.ErrNotMaster }
+	}
 	entries := defaultCache(cfg.Cache.Cache)
 	cfg.Runs = workflows.Runs{Engine: engine, Cache: cfg.Cache, Entries: entries, Target: cfg.Target}
 	return New(cfg)
@@ -226,6 +232,9 @@ func TestRunIsGivenUpRetriedAndCancelled(t *testing.T) {
 	m.must(err)
 	const first = `| 0 started  null| 1 attempt| 1 completed charge#1 "ref"`
 	m.expect(of.ID, "given-up retry"+first+"| 1 in-doubt ship#1| 1 given-up  no")
+	if got := m.show(of.ID, true).Findings; len(got) != 1 || got[0].Code != admin.ProblemWorkflow {
+		t.Errorf("the findings about a run that was given up are %+v, want one about its workflow", got)
+	}
 	if got, err := m.Retry(t.Context(), of); got.State != admin.MessageRunning {
 		t.Fatalf("Retry = %+v, %v, want the state running", got, err)
 	}

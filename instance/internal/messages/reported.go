@@ -29,7 +29,7 @@ func (reportedKind) MayRepeat(m *kinds.Entry) bool    { return len(m.Repeated) >
 
 // Describe adds the duration of the longest attempt.
 func (k reportedKind) Describe(m *kinds.Entry, d *admin.Message) {
-	d.TookUs = new(timeTest).longest(k.timesOf(m))
+	d.TookUs = anyAttempt.longest(k.timesOf(m))
 }
 
 // Search finds nothing, because such a message has no idempotency keys.
@@ -67,9 +67,12 @@ func (a *API) showSteps(m *kinds.Entry, d *admin.MessageDetail) (stuck.Message, 
 	known, verdict := a.classify(m)
 	known.Trace = m.Trace(known.Effects)
 
-	d.Timeline = hookTimeline(m, d)
+	d.Timeline = hookTimeline(m, d, known.Runs)
 	d.DoneBy = m.DoneBy
 	d.Now = strings.TrimSpace(hookAdvice[d.Todo] + " " + parcelAdvice(&known.Record))
+	if d.MaybeRunning {
+		d.Now = stuck.MaybeRunningText
+	}
 	if verdict.Leftover && d.Todo != "" {
 		d.Now = "Nobody works on it, and no publish is in doubt. Its source delivers it again if it still wants it."
 	}
@@ -128,12 +131,12 @@ var hookAdvice = map[string]string{
 }
 
 // hookTimeline returns the timeline of a message that is not the run of a durable workflow. Such a message stores only
-// its unfinished steps, its publishing steps, the start of its last attempt, and its end.
-func hookTimeline(m *kinds.Entry, d *admin.MessageDetail) []admin.MessageEvent {
+// its unfinished steps, its publishing steps, the start of its last attempt, and its end. goesOn says whether that
+// attempt is in progress.
+func hookTimeline(m *kinds.Entry, d *admin.MessageDetail, goesOn bool) []admin.MessageEvent {
 	begin := admin.MessageEvent{Type: admin.EventAttempt, Attempt: m.Attempts, Instance: m.Instance, Time: d.Started}
 	begin.Value, begin.Encoding = payloadValue(m.Payload)
 	all := []admin.MessageEvent{begin}
-	goesOn := hookAttemptInProgress(m, d)
 
 	for _, s := range m.ListedSteps() {
 		row := admin.MessageEvent{Attempt: s.Attempt, Step: s.Name}
@@ -166,15 +169,6 @@ func hookTimeline(m *kinds.Entry, d *admin.MessageDetail) []admin.MessageEvent {
 		end.Error = m.Error
 	}
 	return append(all, end)
-}
-
-// hookAttemptInProgress reports whether the last attempt of a message is in progress. The message is not the run of a
-// durable workflow.
-func hookAttemptInProgress(m *kinds.Entry, d *admin.MessageDetail) bool {
-	if d.Copy != nil { // a slave knows only whether the last attempt began on the present master
-		return d.InFlight && m.Instance == d.Copy.Of
-	}
-	return d.Todo == admin.TodoWait
 }
 
 // payloadValue returns a payload as a JSON string, or nil if there is none.

@@ -42,7 +42,7 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 		all = appendMissing(all, int(a.Number)-int(before)-1)
 		before = a.Number
 		isLast := a.Number == m.Attempts
-		all = appendAttempt(all, &a, m.Trace.Timings, isLast && m.IsUnderWay())
+		all = appendAttempt(all, &a, m.Trace.Timings, isLast && m.Runs)
 
 		end := admin.MessageEvent{Type: admin.EventInterrupted, Attempt: a.Number, Instance: a.Instance}
 		switch {

@@ -82,7 +82,7 @@ func (a *API) summariseWith(ctx context.Context, needsTimes bool) (cachetypes.Bl
 
 		all[i] = summary{version: version}
 		if needsTimes {
-			all[i].times = new(timeIndex)
+			all[i].times = newTimeIndex()
 		}
 		blocks.WalkPlaces(i, nil, func(place byte, e *cache.Entry) {
 			if m.Read(e) {
@@ -102,7 +102,7 @@ func (a *API) addToSummary(s *summary, place byte, m *kinds.Entry) {
 	s.add(a.traitsOf(m), m.Updated)
 	s.labels.add(place, m)
 	if s.times != nil {
-		s.times.add(place, a.timesOf(m))
+		s.times.add(place, m.Workflow, a.timesOf(m))
 	}
 }
 
@@ -122,10 +122,10 @@ func (s *summary) add(t traits, updated int64) {
 
 // estimate is what a summary says about the messages that a filter selects.
 type estimate struct {
-	block  int
-	count  int   // the greatest number of messages that can match
-	exact  bool  // whether exactly that many match
-	newest int64 // no matching message was changed later than this
+	block int
+	count int   // the greatest number of messages that can match
+	exact bool  // whether exactly that many match
+	rank  int64 // The blocks are read in this order. If exact is true, no matching message has a greater rank.
 	// places has the places in the block of the messages that have to be read. It is nil if none is ruled out.
 	places []byte
 }
@@ -133,16 +133,36 @@ type estimate struct {
 // estimate returns how many messages of the summarised block the filter may select, without reading them. The filter
 // must not be restricted to the messages in flight. now is in milliseconds since 1970.
 func (s *summary) estimate(f *filter, now int64) estimate {
+	others := s.estimateWithoutTimes(f, now)
+	if f.timeTests == nil || s.times == nil {
+		return others
+	}
+
+	e := s.times.estimate(f.Workflow, &f.timeTests[0])
+	if others.count == 0 || e.count == 0 {
+		return estimate{}
+	}
+
+	// The index knows only the workflow and one condition.
+	hasOtherFilter := f.needsContent() || f.State != "" || f.OlderMs > 0 || f.NewerMs > 0
+	e.exact = e.exact && f.ListsSlowestFirst() && len(f.timeTests) == 1 && !hasOtherFilter
+	if others.places != nil {
+		e.places = others.places
+	}
+	return e
+}
+
+// needsContent reports whether the filter has a condition, apart from the times, that the summaries cannot decide.
+func (f *filter) needsContent() bool {
 	hasTextFilter := f.Search != "" || f.OrderKey != "" || f.Label != ""
-	needsContent := hasTextFilter || f.selector != nil || f.timeTests != nil
-	e := estimate{exact: !needsContent, newest: math.MinInt64}
+	return hasTextFilter || f.selector != nil
+}
+
+// estimateWithoutTimes is like estimate, but ignores the conditions on the stored times.
+func (s *summary) estimateWithoutTimes(f *filter, now int64) estimate {
+	e := estimate{exact: !f.needsContent(), rank: math.MinInt64}
 	if f.Label != "" {
 		e.places = s.labels.find(f.labelHash)
-		if e.places == nil {
-			return e
-		}
-	} else if f.timeTests != nil && s.times != nil {
-		e.places = s.times.find(&f.timeTests[0])
 		if e.places == nil {
 			return e
 		}
@@ -160,7 +180,7 @@ func (s *summary) estimate(f *filter, now int64) estimate {
 		}
 
 		e.count += g.count
-		e.newest = max(e.newest, g.newest)
+		e.rank = max(e.rank, g.newest)
 		e.exact = e.exact && leastAge >= minAge && greatestAge <= maxAge
 	}
 	return e

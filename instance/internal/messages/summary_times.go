@@ -1,43 +1,48 @@
 package messages
 
 import (
-	"hash/maphash"
 	"math"
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
 )
 
-// timeIndex says which messages of a block may meet a [timeTest], so that a list reads only those. Hashes can collide,
-// and the index has no times of day, so the filter still checks each message that is read.
+// timeIndex says which messages of a block may meet a [timeTest], so that a list reads only those. It does not have the
+// time at which each try has ended, so the filter still checks each message that is read.
 type timeIndex struct {
+	names map[stepName]uint32 // numbers the names in the block, from 0
 	steps []indexedStep
 	gaps  []indexedGap
+	// All tries in the block have ended between firstEnd and lastEnd, in milliseconds since 1970.
+	firstEnd, lastEnd int64
 }
+
+// stepName names a step, or with an empty step the attempts of a workflow.
+type stepName struct{ workflow, step string }
 
 // indexedStep sums up the tries of one step of a message, or its attempts.
 type indexedStep struct {
-	longestUs uint32 // A longer time counts as the greatest value.
-	name      uint16 // the result of hashOfStep
+	longestUs int64
+	name      uint32
 	place     byte
 	hasFailed bool
 }
 
-// indexedGap stands for a message that lacks some of its times. The fields are those of [kinds.Times].
+// indexedGap stands for a message that lacks some of its times.
 type indexedGap struct {
-	place                                    byte
-	lacksAttempts, lacksSteps, lacksFailures bool
+	place byte
+	lacks kinds.Lacks
 }
 
-func hashOfStep(name string) uint16 { return uint16(maphash.String(labelSeed, name)) }
+func newTimeIndex() *timeIndex {
+	return &timeIndex{names: map[stepName]uint32{}, firstEnd: math.MaxInt64}
+}
 
-func cappedMicros(us int64) uint32 { return uint32(min(max(us, 0), math.MaxUint32)) }
-
-// add lists the times of the message that has this place in its block.
-func (x *timeIndex) add(place byte, t *kinds.Times) {
+// add lists the times of a workflow's message, which has this place in its block.
+func (x *timeIndex) add(place byte, workflow string, t *kinds.Times) {
 	first := len(x.steps)
 	for _, try := range t.Tries {
-		name := hashOfStep(try.Step)
+		name := x.numberOf(stepName{workflow, try.Step})
 		i := slices.IndexFunc(x.steps[first:], func(s indexedStep) bool { return s.name == name })
 		if i < 0 {
 			i = len(x.steps) - first
@@ -45,31 +50,51 @@ func (x *timeIndex) add(place byte, t *kinds.Times) {
 		}
 
 		s := &x.steps[first+i]
-		s.longestUs = max(s.longestUs, cappedMicros(try.TookUs))
+		s.longestUs = max(s.longestUs, try.TookUs)
 		s.hasFailed = s.hasFailed || try.HasFailed
+		x.firstEnd = min(x.firstEnd, try.EndedMs)
+		x.lastEnd = max(x.lastEnd, try.EndedMs)
 	}
 
-	if t.LacksAttempts || t.LacksSteps || t.LacksFailures {
-		x.gaps = append(x.gaps, indexedGap{place, t.LacksAttempts, t.LacksSteps, t.LacksFailures})
+	if t.Lacks != (kinds.Lacks{}) {
+		x.gaps = append(x.gaps, indexedGap{place, t.Lacks})
 	}
 }
 
-// find returns the place of each message that may meet a condition, or lacks the times for it.
-func (x *timeIndex) find(test *timeTest) (places []byte) {
-	name := hashOfStep(test.step)
-	least := cappedMicros(test.leastUs)
+func (x *timeIndex) numberOf(name stepName) uint32 {
+	number, isKnown := x.names[name]
+	if !isKnown {
+		number = uint32(len(x.names))
+		x.names[name] = number
+	}
+	return number
+}
+
+// estimate returns the messages that may meet a condition, or that lack the times for it. The result is exact if all
+// of them meet it, and its rank is their longest time. An empty workflow stands for all.
+func (x *timeIndex) estimate(workflow string, test *timeTest) (e estimate) {
+	isWanted := make([]bool, len(x.names))
+	mayEndInSpan := x.lastEnd >= test.from && x.firstEnd < test.upTo
+	for name, number := range x.names {
+		isWanted[number] = mayEndInSpan && name.step == test.step && (workflow == "" || name.workflow == workflow)
+	}
+
 	for _, s := range x.steps {
 		hasOutcome := s.hasFailed || !test.hasFailed
-		if s.name == name && s.longestUs >= least && hasOutcome {
-			places = append(places, s.place)
+		if isWanted[s.name] && s.longestUs >= test.leastUs && hasOutcome {
+			e.places = append(e.places, s.place)
+			e.rank = max(e.rank, s.longestUs)
 		}
 	}
 
+	e.exact = x.firstEnd >= test.from && x.lastEnd < test.upTo
 	for _, g := range x.gaps {
-		lacks := kinds.Times{LacksAttempts: g.lacksAttempts, LacksSteps: g.lacksSteps, LacksFailures: g.lacksFailures}
-		if test.mayMiss(&lacks) {
-			places = append(places, g.place)
+		if test.mayMiss(g.lacks) {
+			e.places = append(e.places, g.place)
+			e.exact = false
 		}
 	}
-	return places
+
+	e.count = len(e.places)
+	return e
 }

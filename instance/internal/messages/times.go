@@ -28,7 +28,7 @@ func (reportedKind) ReadTimes(m *kinds.Entry, t *kinds.Times) {
 
 	hasSteps := len(r.Effects) > 0 || len(m.Steps) > 0 || (m.Step != "" && m.Step != m.Workflow)
 	lacksFirstAttempt := len(timings) == 0 || timings[0].Attempt > 1
-	t.LacksSteps = (hasSteps && lacksFirstAttempt) || len(timings) == record.MaxTimings
+	t.Lacks.Steps = (hasSteps && lacksFirstAttempt) || len(timings) == record.MaxTimings
 
 	changed := m.Updated - r.Rested.Milliseconds()
 	if m.Attempts == 1 && m.HasSucceededAtOnce() { // This spares nearly all messages the work for a story.
@@ -40,8 +40,8 @@ func (reportedKind) ReadTimes(m *kinds.Entry, t *kinds.Times) {
 	if len(story.Attempts) > 0 && endsWithLastChange(&r) {
 		story.Last().Ended = changed
 	}
-	t.LacksAttempts = len(story.Attempts) < int(m.Attempts)
-	t.LacksFailures = t.LacksSteps && (t.LacksAttempts || story.Dropped)
+	t.Lacks.Attempts = len(story.Attempts) < int(m.Attempts)
+	t.Lacks.Failures = t.Lacks.Steps && (t.Lacks.Attempts || story.Dropped)
 
 	for _, a := range story.Attempts {
 		t.Tries = appendUntimedFailures(t.Tries, &a, timings, cmp.Or(a.Ended, changed))
@@ -50,7 +50,7 @@ func (reportedKind) ReadTimes(m *kinds.Entry, t *kinds.Times) {
 		if a.Began != 0 && a.Ended != 0 {
 			t.Tries = append(t.Tries, tryOfAttempt(&a, timings))
 		} else if !mayGoOn {
-			t.LacksAttempts = true
+			t.Lacks.Attempts = true
 		}
 	}
 }

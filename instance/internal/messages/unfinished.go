@@ -47,9 +47,11 @@ func (a *API) classifyWith(reports consumers, m *kinds.Entry) (stuck.Message, st
 
 	if e.InFlight && a.cfg.Leads() {
 		known.Runs = a.cfg.Mirror.Runs(m.ID)
-	} else if e.InFlight { // a slave knows only whether the last attempt began in the present term
+	} else if e.InFlight {
+		runs, isConfirmed := a.runsOnMaster(m, known.Open)
 		known.OnSlave = true
-		known.Runs = known.Open && m.Epoch >= a.cfg.Cache.Pos().Epoch
+		known.Runs = runs
+		known.Unconfirmed = runs && !isConfirmed
 		reports = a.cfg.MasterConsumers()
 	}
 

@@ -20,6 +20,8 @@ const (
 	About = "about"
 	// History requests an [Answer] that needs only the history. That spares the peer reading its files of settings.
 	History = "history"
+	// Running requests from a master which messages it is processing.
+	Running = "running"
 	// ProfileIndex requests the list of the profile's pages, and ProfilePage the page with an id.
 	ProfileIndex = "profile-index"
 	ProfilePage  = "profile-page"

@@ -56,7 +56,7 @@ func fixError(text string) finding.Part {
 }
 
 func inspect(d *finding.Draft, t target) {
-	d.If(t.isShown).Remedy("Check which of its steps have completed. This screen lists them with their results.")
+	d.If(t.isShown).Remedy("Check which of its steps have completed. This screen lists them.")
 	d.If(!t.isShown).Remedy("Check what it has done so far.").With(t.show)
 }
 

@@ -15,8 +15,8 @@ func (k Runs) ReadTimes(m *kinds.Entry, t *kinds.Times) {
 	}
 
 	journal := runs.PeekJournal(&m.Envelope, k.Entries.Blocks)
-	t.LacksSteps = len(journal) == 0
-	t.LacksFailures = t.LacksSteps
+	t.Lacks.Steps = len(journal) == 0
+	t.Lacks.Failures = t.Lacks.Steps
 
 	for e := range journal.StepEnds {
 		hasFailed := e.Type == runs.EventError

@@ -175,6 +175,9 @@ func (m *Envelope) Trace(effects []record.Effect) (trace record.Trace) {
 			break
 		}
 		previousEnd = t.Began + t.Took
+		if trace.Timings == nil {
+			trace.Timings = make([]record.Timing, 0, 4) // Most messages have few steps, and a list reads all of them.
+		}
 		trace.Timings = append(trace.Timings, t)
 	}
 	return trace

@@ -12,9 +12,11 @@ type Try struct {
 // Times has what is stored about the attempts and steps of a message.
 type Times struct {
 	Tries []Try
-	// These fields say that Tries may lack the duration of an attempt, the duration of a step, or a failure.
-	LacksAttempts, LacksSteps, LacksFailures bool
+	Lacks Lacks
 }
+
+// Lacks says whether the stored times may lack the duration of an attempt, that of a step, or a step's failure.
+type Lacks struct{ Attempts, Steps, Failures bool }
 
 // Times returns the times of the entry, whose kind is k. The result is valid until the next call of [Entry.Read].
 func (m *Entry) Times(k Kind) *Times {
