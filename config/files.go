@@ -207,10 +207,10 @@ func (s *Settings) RereadKeys() ([]Secret, error) {
 	return reread("keys", "failover.key.file", s.keyFile, readKeyFile)
 }
 
-// RereadToken is called by the instance, and programs do not need it. It reads the HTTP API's token file again,
+// RereadToken is called by the instance, and programs do not need it. It reads one of the HTTP API's token files again,
 // validates it as [Load] does, and returns the token.
-func (s *Settings) RereadToken() (string, error) {
-	return reread("token", "failover.admin.token.file", s.tokenFile, readTokenFile)
+func (s *Settings) RereadToken(file string) (string, error) {
+	return reread("token", "failover.admin.token.file", file, readTokenFile)
 }
 
 func reread[T any](what, key, name string, read func(name string, user int) (T, *Fault)) (v T, err error) {
@@ -231,6 +231,8 @@ const (
 	maxToken    = 4096 // most characters; all headers of a request have 16 KiB together
 	minVariety  = 8    // fewest different characters; a random token has fewer once in a million
 )
+
+const readerTokenSetting = "failover.admin.reader.token.file"
 
 const makeToken = "make one with `interlok-ha keygen --out FILE`"
 

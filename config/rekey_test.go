@@ -102,7 +102,7 @@ func TestRereadToken(t *testing.T) {
 		{"", 0o600, "holds no token"},
 	} {
 		write(t, name, tt.text, tt.mode)
-		got, err := s.RereadToken()
+		got, err := s.RereadToken(s.TokenFile())
 		if err != nil {
 			got = err.Error()
 		}
@@ -116,7 +116,7 @@ func TestRereadToken(t *testing.T) {
 	if s, err = Load(source()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.RereadToken(); err == nil || !strings.Contains(err.Error(), "failover.admin.token.file") {
+	if _, err := s.RereadToken(s.TokenFile()); err == nil || !strings.Contains(err.Error(), "failover.admin.token.file") {
 		t.Errorf("without a file: %v", err)
 	}
 }

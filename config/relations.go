@@ -201,15 +201,24 @@ func (l *loader) crossCheckAdmin() {
 	)
 	l.crossCheckTLS(cert, key)
 	a := &l.s.Admin
-	if !l.has(listen) || !l.valid(listen, token, insecure) || isLoopback(a.Listen) {
+	hasTLS := l.has(cert) || l.has(key)
+	if !l.has(listen) || !l.valid(listen, insecure) || isLoopback(a.Listen) || hasTLS {
 		return
 	}
-	switch {
-	case l.has(token) && !l.has(cert) && !l.has(key) && !a.Insecure:
-		l.conflict(token, "write "+cert+" and "+key+", listen on 127.0.0.1, or write "+insecure+"=true",
-			"without TLS the token would be sent to %s in clear text", a.Listen)
-	case l.has(token) && !l.has(cert) && !l.has(key):
-		l.warn(insecure, "anyone who can read the traffic to %s learns the token, and can then control the cluster", a.Listen)
+
+	for _, t := range []struct{ setting, permits string }{
+		{token, "control the cluster"},
+		{readerTokenSetting, "read the messages"},
+	} {
+		switch {
+		case !l.has(t.setting) || !l.valid(t.setting):
+		case a.Insecure:
+			l.warn(insecure, "anyone who can read the traffic to %s learns the token, and can then %s",
+				a.Listen, t.permits)
+		default:
+			l.conflict(t.setting, "write "+cert+" and "+key+", listen on 127.0.0.1, or write "+insecure+"=true",
+				"without TLS the token would be sent to %s in clear text", a.Listen)
+		}
 	}
 }
 

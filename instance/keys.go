@@ -9,15 +9,15 @@ import (
 // newKeyring returns the keyring, which stores the cluster keys in use, and reloads them and the API's token.
 func (n *Node) newKeyring() *keyring.Keyring {
 	return keyring.New(keyring.Config{
-		Settings:   n.settings,
-		Target:     n.target,
-		Install:    n.install,
-		UsesKeys:   n.protocol.Features().Keys,
-		Signals:    n.cfg.Reload,
-		ReadKeys:   n.protocol.RereadKeys,
-		ApplyKeys:  n.useKeys,
-		ApplyToken: func(token string) { n.admin.SetToken(token) },
-		Log:        n.cfg.Log,
+		Settings:    n.settings,
+		Target:      n.target,
+		Install:     n.install,
+		UsesKeys:    n.protocol.Features().Keys,
+		Signals:     n.cfg.Reload,
+		ReadKeys:    n.protocol.RereadKeys,
+		ApplyKeys:   n.useKeys,
+		ApplyTokens: func(token, readerToken string) { n.admin.SetTokens(token, readerToken) },
+		Log:         n.cfg.Log,
 	})
 }
 

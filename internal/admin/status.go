@@ -35,6 +35,8 @@ type Status struct {
 	// Redacted is true if the caller is neither the instance's user nor root, and has no token. The texts of findings
 	// are then their codes, other free texts are withheld, and the command is only the name of its program.
 	Redacted bool `json:"redacted,omitempty"`
+	// ReadOnly says that the caller has sent the token that only reads.
+	ReadOnly bool `json:"readOnly,omitempty"`
 	// Service says whether the service works.
 	Service *Service `json:"service,omitempty"`
 	// Master is nil if no master is known.

@@ -96,8 +96,10 @@ const introduction = "# HTTP API\n\n" +
 	"details, and the rules for the Unix socket.\n\n" +
 	"| access | who may call |\n" +
 	"|---|---|\n" +
-	"| open | anybody, but a caller without the API token gets " +
+	"| open | anybody, but a caller without a token gets " +
 	"[only codes, counts and names](../../SECURITY.md#what-a-stranger-reads) |\n" +
+	"| reader | a caller with the API token, or with [the reader's token](../../SECURITY.md#what-a-reader-reads), " +
+	"which is in `failover.admin.reader.token.file` |\n" +
 	"| token | a caller with the API token, which is in `failover.admin.token.file` |\n"
 
 // TestReference describes the HTTP API by internal/admin/adminserver/openapi.json, and the fields of some types by
@@ -155,6 +157,11 @@ func (op operation) access() string {
 	needsNothing := func(schemes map[string]any) bool { return len(schemes) == 0 }
 	if len(op.Security) == 0 || slices.ContainsFunc(op.Security, needsNothing) {
 		return "open"
+	}
+
+	admitsReader := func(schemes map[string]any) bool { return schemes["reader"] != nil }
+	if slices.ContainsFunc(op.Security, admitsReader) {
+		return "reader"
 	}
 	return "token"
 }

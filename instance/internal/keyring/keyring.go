@@ -1,4 +1,4 @@
-// Package keyring owns the keys that an instance uses. It reloads them together with the token of the HTTP API, and
+// Package keyring owns the keys that an instance uses. It reloads them together with the tokens of the HTTP API, and
 // finds the edits of the instance's files that are not in effect yet.
 package keyring
 
@@ -35,9 +35,9 @@ type Config struct {
 	ReadKeys func() ([]config.Secret, error)
 	// ApplyKeys makes the instance use new keys, and returns their ids. It changes nothing if it returns an error.
 	ApplyKeys func([]config.Secret) (ids []byte, err error)
-	// ApplyToken makes the HTTP API require a new token.
-	ApplyToken func(string)
-	Log        zerolog.Logger
+	// ApplyTokens makes the HTTP API require new tokens. A token without a file is empty.
+	ApplyTokens func(token, readerToken string)
+	Log         zerolog.Logger
 }
 
 // Keyring has the keys in use. Only one goroutine may reload them, and the other methods are safe for concurrent use.
@@ -118,31 +118,34 @@ func (k *Keyring) Run(ctx context.Context) error {
 	}
 }
 
-// Reload reads the files failover.key.file and failover.admin.token.file again, and uses the new keys and
-// token from now on. If one of the files is not valid, nothing changes, and the error says what to correct.
+// Reload reads failover.key.file and the files of the HTTP API's tokens again, and uses the new keys and tokens from
+// now on. If one of the files is not valid, nothing changes, and the error says what to correct.
 func (k *Keyring) Reload() error {
 	s := k.cfg.Settings
-	hasToken := s.TokenFile() != ""
+	token := readToken(s, s.TokenFile())
+	reader := readToken(s, s.Admin.ReaderTokenFile)
+	if reader.value != "" && reader.value == token.value {
+		reader.err = fmt.Errorf("cannot reload the reader's token: the file %s holds the API token; "+
+			"make another one with `interlok-ha keygen --out FILE`", reader.file)
+	}
+	tokensErr := errors.Join(token.err, reader.err)
+	hasToken := token.file != "" || reader.file != ""
 
-	// If neither file is configured, ReadKeys is called all the same, and its error says what is missing.
+	// If no file is configured, ReadKeys is called all the same, and its error says what is missing.
 	hasKeys := s.KeyFile() != "" || !hasToken
 
 	var keys []config.Secret
 	var ids []byte
-	var token string
-	var keysErr, tokenErr error
+	var keysErr error
 	if hasKeys {
 		keys, keysErr = k.cfg.ReadKeys()
 	}
-	if hasToken {
-		token, tokenErr = s.RereadToken()
-	}
 
-	if hasKeys && keysErr == nil && tokenErr == nil {
+	if hasKeys && keysErr == nil && tokensErr == nil {
 		ids, keysErr = k.cfg.ApplyKeys(keys)
 	}
-	if err := errors.Join(keysErr, tokenErr); err != nil {
-		k.recordFailure(keysErr, tokenErr)
+	if err := errors.Join(keysErr, tokensErr); err != nil {
+		k.recordFailure(secret{file: s.KeyFile(), err: keysErr}, token, reader)
 		return err
 	}
 
@@ -156,7 +159,7 @@ func (k *Keyring) Reload() error {
 	}
 
 	if hasToken {
-		k.cfg.ApplyToken(token)
+		k.cfg.ApplyTokens(token.value, reader.value)
 	}
 	k.snapshot.Store(&next)
 
@@ -165,24 +168,39 @@ func (k *Keyring) Reload() error {
 		k.cfg.Log.Info().Str("file", s.KeyFile()).Int("keys", len(keys)).Hex("signs", ids[:1]).
 			Str("accepts", strings.ReplaceAll(fmt.Sprintf("% x", ids), " ", ",")).Msg("Reloaded the keys")
 	}
-	if hasToken {
-		k.cfg.Log.Info().Str("file", s.TokenFile()).Msg("Reloaded the token of the HTTP API")
+	for _, t := range []secret{reader, token} {
+		if t.file != "" {
+			k.cfg.Log.Info().Str("file", t.file).Msg("Reloaded the token of the HTTP API")
+		}
 	}
 	return nil
 }
 
+// secret is the result of reading a file for a reload. The file is empty if none is configured.
+type secret struct {
+	file  string
+	value string
+	err   error
+}
+
+func readToken(s *config.Settings, file string) secret {
+	token := secret{file: file}
+	if file != "" {
+		token.value, token.err = s.RereadToken(file)
+	}
+	return token
+}
+
 // recordFailure counts a failed reload, and stores which files have caused it.
-func (k *Keyring) recordFailure(keysErr, tokenErr error) {
-	s := k.cfg.Settings
+func (k *Keyring) recordFailure(secrets ...secret) {
 	next := k.Snapshot()
 	next.FailedReloads++
 	next.Unusable = nil
 
-	if keysErr != nil && s.KeyFile() != "" { // Without a file there is nothing to correct.
-		next.Unusable = append(next.Unusable, s.KeyFile())
-	}
-	if tokenErr != nil {
-		next.Unusable = append(next.Unusable, s.TokenFile())
+	for _, s := range secrets {
+		if s.err != nil && s.file != "" { // Without a file there is nothing to correct.
+			next.Unusable = append(next.Unusable, s.file)
+		}
 	}
 	k.snapshot.Store(&next)
 }

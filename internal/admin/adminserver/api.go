@@ -26,6 +26,8 @@ type api struct {
 	Config
 	mux *http.ServeMux
 	own func(*promtext.Metrics) // adds the metrics of the server itself; may be nil
+	// accesses has the access of each route, by its method and path.
+	accesses map[string]access
 
 	streams, workers, waits, lists, slow *apihttp.Semaphore
 	// delayed counts the requests of deliveries that wait for the stop signal.
@@ -35,6 +37,7 @@ type api struct {
 // route is a pattern of http.ServeMux with its handler. A GET route also answers HEAD requests.
 type route struct {
 	method, path string
+	access       access
 	handler      handler
 }
 
@@ -43,7 +46,7 @@ type handler = apihttp.Handler
 // newAPI returns an api with the handlers of all routes.
 func newAPI(cfg Config, own func(*promtext.Metrics)) *api {
 	a := &api{
-		Config: cfg, mux: http.NewServeMux(), own: own,
+		Config: cfg, mux: http.NewServeMux(), own: own, accesses: map[string]access{},
 		streams: apihttp.NewSemaphore(maxStreams, admin.KindFull),
 		workers: apihttp.NewSemaphore(maxWorkers, admin.KindFull),
 		waits:   apihttp.NewSemaphore(maxWaits, admin.KindBusy),
@@ -53,6 +56,7 @@ func newAPI(cfg Config, own func(*promtext.Metrics)) *api {
 	methods := map[string][]string{}
 	for _, r := range a.routes() {
 		a.mux.HandleFunc(r.method+" "+r.path, apihttp.Answer(a.Log, r.handler))
+		a.declareAccess(r)
 		methods[r.path] = append(methods[r.path], r.method)
 		if r.method == http.MethodGet {
 			methods[r.path] = append(methods[r.path], http.MethodHead)
@@ -105,48 +109,47 @@ const digestPath = "/v1/cache/{cache}/digest"
 
 func (a *api) routes() []route {
 	all := []route{
-		{"GET", "/v1/status", a.status},
-		{"GET", "/v1/events", a.streams.Limit(a.events)},
-		{"GET", "/v1/history", a.slow.Limit(a.history)},
-		{"GET", "/v1/profile", a.slow.Limit(a.profile)},
-		{"GET", "/v1/cache", a.withCache(a.cacheStats)},
-		{"POST", "/v1/cache", a.withCache(a.slow.Limit(a.importLines))},
-		{"GET", "/v1/cache/{cache}", a.withCache(a.cache)},
-		{"GET", digestPath, a.digest},
-		{"GET", "/v1/cache/{cache}/{key...}", a.entryHandler(a.cacheGet)},
-		{"PUT", "/v1/cache/{cache}/{key...}", a.waits.Limit(a.entryHandler(a.cacheWrite))},
-		{"DELETE", "/v1/cache/{cache}/{key...}", a.waits.Limit(a.entryHandler(a.cacheWrite))},
-		{"GET", "/v1/export", a.streams.Limit(a.exportAll)},
-		{"GET", "/v1/backup", a.slow.Limit(a.backup)},
-		{"GET", "/v1/in-flight", a.withCache(a.inFlight)},
-		{"POST", "/v1/steps", a.withStream(a.waits.Limit(a.report))},
-		{"POST", "/v1/switchover", a.switchover},
-		{"POST", admin.CancelHandoverPath, operationHandler(a, a.cancelSwitchover)},
-		{"POST", "/v1/drain", a.drain},
-		{"POST", "/v1/resume", operationHandler(a, func(ctx context.Context, _ struct{}) (any, error) {
+		{"GET", "/v1/status", accessOpen, a.status},
+		{"GET", "/v1/events", accessReader, a.streams.Limit(a.events)},
+		{"GET", "/v1/history", accessOpen, a.slow.Limit(a.history)},
+		{"GET", "/v1/profile", accessReader, a.slow.Limit(a.profile)},
+		{"GET", "/v1/cache", accessToken, a.withCache(a.cacheStats)},
+		{"POST", "/v1/cache", accessToken, a.withCache(a.slow.Limit(a.importLines))},
+		{"GET", "/v1/cache/{cache}", accessToken, a.withCache(a.cache)},
+		{"GET", digestPath, accessToken, a.digest},
+		{"GET", "/v1/cache/{cache}/{key...}", accessToken, a.entryHandler(a.cacheGet)},
+		{"PUT", "/v1/cache/{cache}/{key...}", accessToken, a.waits.Limit(a.entryHandler(a.cacheWrite))},
+		{"DELETE", "/v1/cache/{cache}/{key...}", accessToken, a.waits.Limit(a.entryHandler(a.cacheWrite))},
+		{"GET", "/v1/export", accessToken, a.streams.Limit(a.exportAll)},
+		{"GET", "/v1/backup", accessToken, a.slow.Limit(a.backup)},
+		{"GET", "/v1/in-flight", accessToken, a.withCache(a.inFlight)},
+		{"POST", "/v1/steps", accessToken, a.withStream(a.waits.Limit(a.report))},
+		{"POST", "/v1/switchover", accessToken, a.switchover},
+		{"POST", admin.CancelHandoverPath, accessToken, operationHandler(a, a.cancelSwitchover)},
+		{"POST", "/v1/drain", accessToken, a.drain},
+		{"POST", "/v1/resume", accessToken, operationHandler(a, func(ctx context.Context, _ struct{}) (any, error) {
 			return a.respond(a.Node.Resume(ctx))
 		})},
-		{"POST", "/v1/promote", operationHandler(a, func(ctx context.Context, b admin.PromoteBody) (any, error) {
-			return a.respond(a.Node.Promote(ctx, b.Force))
-		})},
-		{"POST", "/v1/maintenance", operationHandler(a, a.maintenance)},
-		{"POST", "/v1/forget", operationHandler(a, a.forget)},
-		{"GET", "/v1/members", a.members},
-		{"POST", "/v1/members/rm", operationHandler(a, a.removeMember)},
-		{"POST", "/v1/fence/confirm", operationHandler(a, a.confirmFence)},
-		{"POST", "/v1/acknowledge", operationHandler(a, a.acknowledge)},
-		{"POST", admin.AcknowledgeMessagesPath, a.waits.Limit(operationHandler(a, a.acknowledgeMessages))},
-		{"GET", "/v1/wait", a.workers.Limit(a.wait)},
-		{"POST", declarePath, a.declare},
-		{"GET", "/v1/openapi.json", a.openAPI},
-		{"GET", "/metrics", a.sendMetrics},
+		{"POST", "/v1/promote", accessToken, operationHandler(a, a.promote)},
+		{"POST", "/v1/maintenance", accessToken, operationHandler(a, a.maintenance)},
+		{"POST", "/v1/forget", accessToken, operationHandler(a, a.forget)},
+		{"GET", "/v1/members", accessOpen, a.members},
+		{"POST", "/v1/members/rm", accessToken, operationHandler(a, a.removeMember)},
+		{"POST", "/v1/fence/confirm", accessToken, operationHandler(a, a.confirmFence)},
+		{"POST", "/v1/acknowledge", accessToken, operationHandler(a, a.acknowledge)},
+		{"POST", admin.AcknowledgeMessagesPath, accessToken, a.waits.Limit(operationHandler(a, a.acknowledgeMessages))},
+		{"GET", "/v1/wait", accessToken, a.workers.Limit(a.wait)},
+		{"POST", declarePath, accessToken, a.declare},
+		{"GET", "/v1/openapi.json", accessOpen, a.openAPI},
+		{"GET", "/metrics", accessOpen, a.sendMetrics},
 	}
 	all = append(all, a.dashboardRoutes()...)
 	for path, check := range map[string]func(admin.Status) (probeAnswer, bool){
 		"/healthz": alive, "/readyz": ready, "/slave": isRole(admin.RoleSlave), "/replica": isRole(admin.RoleSlave),
 		"/master": isRole(admin.RoleMaster), "/primary": isRole(admin.RoleMaster), "/leader": isRole(admin.RoleMaster),
 	} { // some load balancers send probes as OPTIONS requests
-		all = append(all, route{"GET", path, a.probe(check)}, route{"OPTIONS", path, a.probe(check)})
+		all = append(all, route{"GET", path, accessProbe, a.probe(check)})
+		all = append(all, route{"OPTIONS", path, accessProbe, a.probe(check)})
 	}
 	return slices.Concat(all, a.deliveryRoutes(), a.flowRoutes(), a.messageRoutes())
 }
@@ -174,6 +177,10 @@ func operationHandler[T any](a *api, carryOut func(ctx context.Context, body T) 
 
 // respond returns the instance's current status as the answer to an operation, and passes err through.
 func (a *api) respond(err error) (any, error) { return statusWithoutNils(a.Node.Status()), err }
+
+func (a *api) promote(ctx context.Context, body admin.PromoteBody) (any, error) {
+	return a.respond(a.Node.Promote(ctx, body.Force))
+}
 
 func (a *api) maintenance(ctx context.Context, body struct {
 	On  *bool  `json:"on"` // nil is an error, so that a forgotten body does not end the maintenance

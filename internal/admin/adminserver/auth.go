@@ -1,8 +1,7 @@
 package adminserver
 
 import (
-	"crypto/sha256"
-	"crypto/subtle"
+	"context"
 	"fmt"
 	"net"
 	"net/http"
@@ -10,7 +9,6 @@ import (
 	"net/url"
 	"os"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -22,38 +20,12 @@ import (
 // authMiddleware decides which requests over TCP are allowed. It checks in this order: the host name
 // that the request uses for this instance, the web site that the request comes from, and the token.
 type authMiddleware struct {
-	next          http.Handler
+	next          *api
 	server        *Server
 	listener      *tcpListener
 	rejectionLogs map[string]zerolog.Logger // loggers for rejected requests, by cause
 	hosts         map[string]bool
 	crossOrigin   *http.CrossOriginProtection
-}
-
-// publicPaths contains the paths that anybody may read without a token, as far as public.go allows. The value is true
-// for health probes. They skip the Host header check, because load balancers may send any host name.
-var publicPaths = withDashboard(map[string]bool{
-	"/v1/status":       false,
-	"/v1/history":      false,
-	"/v1/members":      false,
-	"/v1/openapi.json": false,
-	"/metrics":         false,
-
-	"/healthz": true,
-	"/readyz":  true,
-	"/master":  true,
-	"/primary": true,
-	"/leader":  true,
-	"/slave":   true,
-	"/replica": true,
-})
-
-// withDashboard adds the files of the dashboard to the public paths.
-func withDashboard(paths map[string]bool) map[string]bool {
-	for file := range dashboardTypes {
-		paths[file] = false
-	}
-	return paths
 }
 
 // operationPaths contains the paths of operations, such as a switchover. Each operation that is requested
@@ -65,7 +37,7 @@ var operationPaths = map[string]bool{
 	admin.CancelHandoverPath: true,
 }
 
-func newAuth(next http.Handler, s *Server, l *tcpListener) *authMiddleware {
+func newAuth(next *api, s *Server, l *tcpListener) *authMiddleware {
 	m := &authMiddleware{
 		next:          next,
 		server:        s,
@@ -102,7 +74,8 @@ func (m *authMiddleware) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Content-Security-Policy", "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'")
 
-	if cause, err := m.checkRequest(r); err != nil {
+	caller := m.server.callerOf(r)
+	if cause, err := m.checkRequest(r, caller); err != nil {
 		// Do not count or log a read request that was rejected because it sent no token. The dashboard sends
 		// such requests to find out what it may show.
 		if cause != rejectToken || !isReadOnly(r.Method) || r.Header.Get("Authorization") != "" {
@@ -120,9 +93,12 @@ func (m *authMiddleware) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	// Mark a client that has no valid token, so that handlers can leave out what it may not read.
-	if m.server.token.authorize(r) != nil {
+	// Mark a client that lacks the API token, so that handlers can leave out what it may not read.
+	switch caller {
+	case accessOpen:
 		r.RemoteAddr = stranger
+	case accessReader:
+		r = r.WithContext(context.WithValue(r.Context(), readerKey{}, true))
 	}
 
 	m.next.ServeHTTP(out, r)
@@ -132,29 +108,14 @@ func (m *authMiddleware) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// tokenHash stores the SHA-256 hash of an API token. The hash is nil if no token is set.
-type tokenHash struct {
-	sum atomic.Pointer[[sha256.Size]byte]
-}
-
-func (s *tokenHash) set(token string) {
-	if token == "" {
-		s.sum.Store(nil)
-		return
-	}
-	s.sum.Store(new(sha256.Sum256([]byte(token))))
-}
-
 // checkRequest decides whether to allow a request. If it rejects the request, it returns the error for the client
 // and a cause for the metrics and the log.
-func (m *authMiddleware) checkRequest(r *http.Request) (cause string, err error) {
-	probe, open := publicPaths[r.URL.Path]
+func (m *authMiddleware) checkRequest(r *http.Request, caller access) (cause string, err error) {
+	declared := m.next.accessOf(r)
 
-	// To stop DNS rebinding attacks, a request without the token must name this instance in its Host header.
+	// To stop DNS rebinding attacks, a request without a token must name this instance in its Host header.
 	// Health probes are exempt, because they reveal only the instance's role.
-	tokenErr := m.server.token.authorize(r)
-	readsProbe := probe && isReadOnly(r.Method)
-	if tokenErr != nil && !m.isOwnHost(r.Host) && !readsProbe {
+	if caller == accessOpen && declared != accessProbe && !m.isOwnHost(r.Host) {
 		return rejectHost, &admin.Error{
 			Kind:   admin.KindMisdirected,
 			Detail: fmt.Sprintf("%q is not a name of this instance", truncate(r.Host)),
@@ -162,7 +123,7 @@ func (m *authMiddleware) checkRequest(r *http.Request) (cause string, err error)
 		}
 	}
 
-	if m.isCrossSite(r, open) {
+	if m.isCrossSite(r, declared >= accessOpen) {
 		return rejectSite, &admin.Error{
 			Kind:   admin.KindForbidden,
 			Detail: "the request comes from a page of another web site",
@@ -171,9 +132,8 @@ func (m *authMiddleware) checkRequest(r *http.Request) (cause string, err error)
 
 	// Requiring the token also blocks cross-site requests from HTML forms and image tags, which cannot set an
 	// Authorization header.
-	needsToken := !isReadOnly(r.Method) || !open
-	if tokenErr != nil && needsToken {
-		return rejectToken, tokenErr
+	if caller > declared {
+		return rejectToken, m.server.tokenError(r, caller, declared)
 	}
 
 	return "", nil
@@ -197,42 +157,6 @@ func (m *authMiddleware) isCrossSite(r *http.Request, open bool) bool {
 		return r.Header.Get("Sec-Fetch-Mode") != "navigate" || !open
 	}
 	return false
-}
-
-// authorize returns an error unless the request contains the token. It compares hashes, so that the duration
-// of the comparison does not reveal the length of the token. All wrong tokens get the same answer.
-func (s *tokenHash) authorize(r *http.Request) error {
-	want := s.sum.Load()
-	if want == nil {
-		return &admin.Error{
-			Kind:   admin.KindForbidden,
-			Detail: "this request needs a token, and none is configured on this instance",
-			Mend:   "set failover.admin.token.file, or use the Unix socket",
-		}
-	}
-
-	given := r.Header.Values("Authorization")
-	if len(given) == 0 {
-		return &admin.Error{
-			Kind:   admin.KindUnauthorized,
-			Detail: "this request needs the token from failover.admin.token.file",
-			Mend:   "send the header Authorization: Bearer TOKEN",
-		}
-	}
-
-	if len(given) == 1 {
-		scheme, token, _ := strings.Cut(given[0], " ")
-		sum := sha256.Sum256([]byte(token))
-		if subtle.ConstantTimeCompare(sum[:], want[:]) == 1 && strings.EqualFold(scheme, "Bearer") {
-			return nil
-		}
-	}
-
-	return &admin.Error{
-		Kind:   admin.KindUnauthorized,
-		Detail: "the token is wrong: this instance has loaded another one from failover.admin.token.file",
-		Mend:   "send that token as Authorization: Bearer TOKEN; if you have changed the file, reload the instance",
-	}
 }
 
 // isOwnHost reports whether a Host header names this instance, as a defence against DNS rebinding. That

@@ -78,7 +78,7 @@ func (p *CommandPort) Close() {
 func (p *CommandPort) restrict(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
-		case p.token.authorize(r) != nil:
+		case !p.token.isIn(r):
 			detail := "this request needs the API token that the instance passed to its current command"
 			if r.Header.Get("Authorization") != "" {
 				detail = "the API token is wrong: the instance has passed another one to its current command"

@@ -40,7 +40,7 @@ func (a *api) dashboardRoutes() (all []route) {
 		if file == "/" {
 			file = "/{$}" // Otherwise the pattern would match all paths.
 		}
-		all = append(all, route{"GET", file, a.dashboard})
+		all = append(all, route{"GET", file, accessOpen, a.dashboard})
 	}
 	return all
 }

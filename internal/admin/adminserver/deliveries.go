@@ -68,7 +68,7 @@ func withDecodedBody[In, Out any](method func(admin.Deliveries, In) (Out, error)
 // end is turned away would be repeated.
 func (a *api) deliveryRoutes() (all []route) {
 	for _, path := range slices.Sorted(maps.Keys(deliveryMethods)) {
-		all = append(all, route{"POST", path, a.deliver})
+		all = append(all, route{"POST", path, accessToken, a.deliver})
 	}
 	return all
 }

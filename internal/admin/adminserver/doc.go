@@ -11,5 +11,6 @@
 // file. All other requests need a bearer token, also on loopback. Without the token, and for other users of the socket,
 // the public paths have codes, counts and names, but no free text; see [admin.Status].Redacted. A request without the
 // token is rejected if it uses a host name that is not this instance's, unless it is a probe. Requests from pages of
-// other web sites are always rejected. SECURITY.md has the details.
+// other web sites are always rejected. The reader's token permits only the routes that declare it, and shows no values.
+// SECURITY.md has the details.
 package adminserver

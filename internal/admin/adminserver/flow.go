@@ -15,7 +15,7 @@ func (a *api) flowRoutes() (all []route) {
 	}
 
 	for path, h := range a.Flows.Routes(a.waits, a.streams, a.lists) {
-		all = append(all, route{"POST", path, h})
+		all = append(all, route{"POST", path, accessToken, h})
 	}
 	return all
 }

@@ -22,12 +22,12 @@ const messageChangeTimeout = 10 * time.Second
 
 func (a *api) messageRoutes() []route {
 	all := []route{
-		{"GET", admin.MessagesPath, a.lists.Limit(a.listMessages)},
-		{"GET", admin.MessagesAll, a.slow.Limit(a.streamMessages)},
-		{"GET", admin.MessagesWorkflows, a.lists.Limit(a.listWorkflows)},
-		{"GET", admin.MessagesShow, a.lists.Limit(a.showMessage)},
-		{"POST", admin.MessagesRetry, a.waits.Limit(a.changeMessage(Messages.Retry))},
-		{"POST", admin.MessagesCancel, a.waits.Limit(a.changeMessage(Messages.Cancel))},
+		{"GET", admin.MessagesPath, accessReader, a.lists.Limit(a.listMessages)},
+		{"GET", admin.MessagesAll, accessReader, a.slow.Limit(a.streamMessages)},
+		{"GET", admin.MessagesWorkflows, accessReader, a.lists.Limit(a.listWorkflows)},
+		{"GET", admin.MessagesShow, accessReader, a.lists.Limit(a.showMessage)},
+		{"POST", admin.MessagesRetry, accessToken, a.waits.Limit(a.changeMessage(Messages.Retry))},
+		{"POST", admin.MessagesCancel, accessToken, a.waits.Limit(a.changeMessage(Messages.Cancel))},
 	}
 	for i := range all {
 		if a.Messages == nil {
@@ -171,7 +171,12 @@ func (a *api) showMessage(_ http.ResponseWriter, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return a.Messages.Show(r.Context(), of, *brief)
+
+	detail, err := a.Messages.Show(r.Context(), of, *brief)
+	if isReader(r) {
+		detail = readersMessage(detail)
+	}
+	return detail, err
 }
 
 // changeMessage returns the handler of retry or cancel. A change is logged, but not added to the history, because

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"reflect"
 	"slices"
@@ -664,6 +665,7 @@ func (all schemas) fields(t reflect.Type, name string, properties object, requir
 
 // document makes the OpenAPI document.
 func document() object {
+	accesses := newAPI(Config{}, nil)
 	all, paths := schemas{}, object{}
 	problem := object{
 		"description": "What went wrong, RFC 9457",
@@ -736,11 +738,14 @@ func document() object {
 					o["requestBody"] = object{"required": true, "content": object{kind: object{"schema": one}}}
 				}
 			}
-			switch _, open := publicPaths[op.path]; {
-			case !open || !isReadOnly(method):
-				o["security"] = []object{{"token": []string{}}}
-			case op.path == "/v1/status" || op.path == "/v1/history": // The token is optional, and adds the details.
-				o["security"] = []object{{}, {"token": []string{}}}
+			tokens := []object{{"token": []string{}}, {"reader": []string{}}}
+			switch declared := accesses.accessOf(&http.Request{Method: method, URL: &url.URL{Path: op.path}}); {
+			case declared == accessToken:
+				o["security"] = tokens[:1]
+			case declared == accessReader:
+				o["security"] = tokens
+			case op.path == "/v1/status" || op.path == "/v1/history": // A token is optional, and adds the details.
+				o["security"] = append([]object{{}}, tokens...)
 			}
 			item[strings.ToLower(method)] = o
 		}
@@ -754,13 +759,17 @@ func document() object {
 			"description": "One instance of interlok-ha: who is master, orders, and the cache. Fields may be added " +
 				"to answers.\n\n" +
 				"On the Unix socket the kernel says who asks, and no token is needed. Over TCP, also on loopback, " +
-				"each route that is not open needs the token of failover.admin.token.file. Without that token, " +
+				"each route that is not open needs the token of failover.admin.token.file. Some also accept that of " +
+				"failover.admin.reader.token.file, and then show no input, result or value. Without a token, " +
 				"and for other users of the socket, the open routes answer with codes, counts and names."},
 		"servers": []object{{"url": "/"}},
 		"paths":   paths,
 		"components": object{
-			"schemas":         all,
-			"securitySchemes": object{"token": object{"type": "http", "scheme": "bearer"}},
+			"schemas": all,
+			"securitySchemes": object{
+				"token":  object{"type": "http", "scheme": "bearer"},
+				"reader": object{"type": "http", "scheme": "bearer"},
+			},
 		},
 	}
 }

@@ -26,6 +26,9 @@ func (a *api) statusFor(r *http.Request) admin.Status {
 	if isStranger(r) {
 		return publicStatus(s)
 	}
+	if isReader(r) {
+		return readersStatus(s)
+	}
 	return s
 }
 

@@ -69,9 +69,9 @@ type Server struct {
 	everybody bool                             // whether other users of the machine may read the public paths
 	change    func(*tcpListener, *http.Server) // lets tests change the limits; may be nil
 
-	counts *tcpCounts
-	token  tokenHash
-	tcp    atomic.Pointer[tcpListener] // nil until the server listens on TCP
+	counts             *tcpCounts
+	token, readerToken tokenHash
+	tcp                atomic.Pointer[tcpListener] // nil until the server listens on TCP
 }
 
 // New returns a Server. The server opens no socket and no port before Run.
@@ -84,7 +84,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	s := &Server{cfg: cfg, ready: make(chan struct{}), read: readTimeout, stop: stopTimeout, look: socketEvery, allowed: sameUserOrRoot, everybody: strings.HasPrefix(cfg.SocketPath, systemRoot+"/"), counts: &tcpCounts{open: map[net.Conn]bool{}, answers: map[int]int{}, rejected: map[string]int{}}}
 	if cfg.TCP != nil {
-		s.token.set(cfg.TCP.Token)
+		s.SetTokens(cfg.TCP.Token, cfg.TCP.ReaderToken)
 	}
 	return s, nil
 }
@@ -118,9 +118,11 @@ func (s *Server) CertificateError() error {
 	return nil
 }
 
-// SetToken replaces TCP.Token. An empty token leaves only the public paths over TCP. Open streams stay open.
-// SetToken is safe for concurrent use.
-func (s *Server) SetToken(token string) { s.token.set(token) }
+// SetTokens replaces TCP.Token and TCP.ReaderToken. Open streams stay open. SetTokens is safe for concurrent use.
+func (s *Server) SetTokens(token, readerToken string) {
+	s.readerToken.set(readerToken)
+	s.token.set(token)
+}
 
 // Run serves the API until ctx ends. Then it removes the socket and returns nil. It may be called only
 // once. It returns an *Error with KindRunning if another process answers at the socket, and one with

@@ -182,9 +182,9 @@ func (c *localConn) Close() error {
 }
 
 // publicOnly wraps next and restricts other local users to reading public paths, such as /v1/status.
-func publicOnly(next http.Handler) http.Handler {
+func publicOnly(next *api) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if _, open := publicPaths[r.URL.Path]; isStranger(r) && (!open || !isReadOnly(r.Method)) {
+		if isStranger(r) && next.accessOf(r) < accessOpen {
 			apihttp.WriteProblem(w, &admin.Error{
 				Kind:   admin.KindForbidden,
 				Detail: "the instance belongs to another user",

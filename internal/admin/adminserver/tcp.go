@@ -29,9 +29,9 @@ import (
 type TCP struct {
 	// Listen is the address, host:port. With port 0 the system chooses a free port.
 	Listen string
-	// Token is required for everything but reading the public paths, also on loopback. If it is empty, all such
-	// requests over TCP are rejected.
-	Token string
+	// Token permits all requests, and ReaderToken those for the routes that admit a reader. Either may be empty. Without
+	// a token a client reads only the public paths, also on loopback.
+	Token, ReaderToken string
 	// CertFile and KeyFile are the paths of PEM files. The files are read again when they change.
 	// Without them there is no TLS.
 	CertFile, KeyFile string
@@ -102,7 +102,8 @@ func listenTCP(cfg TCP, log zerolog.Logger) (*tcpListener, error) {
 	addr = netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
 
 	// Package config checks only IP addresses, so the address of a host name is checked here.
-	tokenInClearText := cfg.Token != "" && cert == nil && !addr.Addr().IsLoopback()
+	hasToken := cfg.Token != "" || cfg.ReaderToken != ""
+	tokenInClearText := hasToken && cert == nil && !addr.Addr().IsLoopback()
 	if tokenInClearText && !cfg.Insecure {
 		_ = l.Close()
 		return nil, &admin.Error{

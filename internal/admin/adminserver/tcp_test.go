@@ -299,7 +299,7 @@ func TestWrongTokens(t *testing.T) {
 		t.Errorf("%v wrong tokens were counted, want 15", got)
 	}
 	// The compiler holds that both are 32 bytes; that nothing else compares:
-	text, err := os.ReadFile("auth.go")
+	text, err := os.ReadFile("token.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -334,7 +334,7 @@ func TestSetToken(t *testing.T) {
 		set, given string
 		want       int
 	}{{token, token, 200}, {other, token, 401}, {other, other, 200}, {"", other, 403}, {"", "", 403}, {token, token, 200}} {
-		s.SetToken(tt.set)
+		s.SetTokens(tt.set, "")
 		if resp, body := s.do("POST", "/v1/drain", "", jsonType, "Authorization: Bearer "+tt.given); resp.StatusCode != tt.want {
 			t.Errorf("%q set, %q given: %d, want %d: %s", tt.set, tt.given, resp.StatusCode, tt.want, body)
 		}
@@ -349,7 +349,7 @@ func TestSetTokenEarly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.SetToken(other)
+	s.SetTokens(other, "")
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx) }()
