@@ -58,7 +58,7 @@ func startBusyInstance(t *testing.T) string {
 	cfg := node.Config{Environ: []string{"HOME=" + dir}, SocketPath: filepath.Join(dir, "a.sock"), Set: []string{
 		"failover.cluster=readers", "failover.name=a", "failover.interface=lo", "failover.delay=100",
 		"failover.retries=20", fmt.Sprint("failover.port=", system.FreePort(t)), "failover.state.dir=" + dir + "/state",
-		"failover.admin.listen=" + addr, "failover.admin.token.file=" + writeFile(t, dir+"/token", token),
+		"failover.admin.listen=" + addr, "failover.admin.reader.token.file=" + writeFile(t, dir+"/token", token),
 	}}
 
 	ended := make(chan error, 1)
