@@ -20,7 +20,8 @@ export class Refusal extends Error {
   readonly isBeforeSignal: boolean;
 
   constructor(status: number, problem: { detail: string; mend?: string; state?: string }) {
-    const remedy = status === 404 ? "upgrade the instance before this program" : problem.mend;
+    const isInstanceOlder = status === 404 || problem.state === "unsupported";
+    const remedy = isInstanceOlder ? "upgrade the instance before this program" : problem.mend;
     super(remedy ? `${problem.detail}; ${remedy}` : problem.detail);
     this.isForBody = status === 400 || status === 413;
     this.isBeforeSignal = problem.state === "before-signal";
