@@ -1,7 +1,9 @@
 package steps
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,6 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/meter"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
@@ -74,6 +77,66 @@ func TestExpiredAttemptGoesOnIfItsMessageIsUnchanged(t *testing.T) {
 			t.Errorf("the last attempt is %+v, want the first, without an error, and with the effects %v", got, want)
 		}
 	})
+}
+
+// runCounter counts the successes and the failures of each row of the profile.
+type runCounter struct {
+	meter.Discard
+	runs map[string]int
+}
+
+func (c runCounter) Count(n meter.Name, _ time.Duration, hasFailed bool) {
+	outcome := "succeeded"
+	if hasFailed {
+		outcome = "failed"
+	}
+	c.runs[cmp.Or(n.Step, n.Workflow)+" "+outcome]++
+}
+
+func TestExpiredAttemptCountsOnceInTheProfile(t *testing.T) {
+	cases := map[string]struct {
+		afterSilence func(w worker)
+		want         map[string]int
+	}{
+		"it goes on": {
+			afterSilence: func(w worker) {
+				w.wants(w.endEffect(1, "completed", "1"), "completed")
+				w.wants(w.end("completed", ""), "completed")
+			},
+			want: map[string]int{"orders succeeded": 1, "charge succeeded": 1},
+		},
+		"it stays silent": {
+			afterSilence: func(worker) {},
+			want:         map[string]int{"orders failed": 1, "charge failed": 1},
+		},
+		"it comes back after a cancel": {
+			afterSilence: func(w worker) {
+				_ = w.cfg.Ledger.Cancel("o-17")
+				w.wants(w.endEffect(1, "completed", "1"), notInProgress)
+			},
+			want: map[string]int{"orders failed": 1, "charge failed": 1},
+		},
+	}
+
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				counter := runCounter{runs: map[string]int{}}
+				w := worker{newRig(t), "first"}
+				w.cfg.Ledger.SetCounter(counter)
+
+				w.wants(w.begin(), "run")
+				w.wants(w.effect(1, "charge"), permits("charge"))
+				staySilent(admin.MaxSilence)
+				c.afterSilence(w)
+				staySilent(admin.MaxLateness)
+
+				if !maps.Equal(counter.runs, c.want) {
+					t.Errorf("the profile has the runs %v, want %v", counter.runs, c.want)
+				}
+			})
+		})
+	}
 }
 
 func TestExpiredAttemptCannotGoOnAfterAChange(t *testing.T) {
