@@ -91,7 +91,9 @@ func fingerprintOf(content jsontext.Value) (string, error) {
 	}
 
 	// Numbers keep their digits. The canonical form of RFC 8785 would round two large ids to the same number.
-	normal, err := jsontext.AppendFormat(nil, []byte(content), jsontext.ReorderRawObjects(true))
+	// Half a surrogate pair counts as U+FFFD, as it does when a program encodes the text as UTF-8.
+	normal, err := jsontext.AppendFormat(nil, []byte(content),
+		jsontext.ReorderRawObjects(true), jsontext.AllowInvalidUTF8(true))
 	if err != nil {
 		return "", admin.Usage("the content is no valid JSON: "+err.Error(), "")
 	}

@@ -116,6 +116,14 @@ func TestAnIDWithOtherContentIsRefused(t *testing.T) {
 	})
 }
 
+func TestHalfASurrogatePairHasTheFingerprintOfTheReplacementCharacter(t *testing.T) {
+	got, err := fingerprintOf([]byte(`{"comment":"thanks \ud83d"}`))
+	want, _ := fingerprintOf([]byte(`{"comment":"thanks \ufffd"}`))
+	if err != nil || got != want {
+		t.Errorf("the fingerprint is %q with the error %v, want %q", got, err, want)
+	}
+}
+
 func TestEachRequestCanBeSentAgain(t *testing.T) {
 	withWorkers(t, func(first, second worker) {
 		first.wants(first.begin(), "run")

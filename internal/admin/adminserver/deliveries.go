@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/apihttp"
@@ -39,8 +40,6 @@ func beginDelivery(d admin.Deliveries, pid int, body []byte) (any, error) {
 	if err := decodeDelivery(body, &request); err != nil {
 		return nil, err
 	}
-
-	request.Content = spellHalves(request.Content)
 	return d.Begin(pid, request)
 }
 
@@ -124,6 +123,22 @@ func decodeDelivery(body []byte, request any) error {
 		return apihttp.Unsupported(detail, "")
 	}
 	return admin.Usage(detail, "")
+}
+
+// hasValidTexts reports whether a request is valid Unicode, apart from escaped halves of surrogate pairs in a value or
+// in content. JavaScript and Java have such strings, and the instance keeps those two fields as JSON.
+func hasValidTexts(body []byte) bool {
+	var fields map[string]jsontext.Value
+	if !utf8.Valid(body) || json.Unmarshal(body, &fields, jsontext.AllowInvalidUTF8(true)) != nil {
+		return false
+	}
+
+	for name, field := range fields {
+		if name != "value" && name != "content" && !field.IsValid() {
+			return false
+		}
+	}
+	return true
 }
 
 // refuseEffect tells an attempt that its request for an effect could not be decoded. A handler that ignores the error
