@@ -4,6 +4,7 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
@@ -58,12 +59,18 @@ func (a api) Profile(ctx context.Context, since time.Time) (admin.Profile, error
 	ctx, cancel := context.WithTimeout(ctx, profileExchangeTimeout)
 	defer cancel()
 
-	terms := make(chan []admin.Term, 1)
-	go func() { terms <- a.history.CombinedTerms(ctx) }()
+	// The terms are requested while the profile is.
+	terms := sync.OnceValue(func() []admin.Term { return a.history.CombinedTerms(ctx) })
+	go terms()
 
-	report := a.profile.Report(ctx, since)
+	report := a.profile.Report(ctx, since, func() time.Time {
+		if all := terms(); len(all) > 0 {
+			return all[0].From.Time
+		}
+		return time.Now()
+	})
 	isEarlier := func(t admin.Term) bool { return t.To != nil && t.To.Before(report.Since.Time) }
-	report.Terms = append([]admin.Term{}, slices.DeleteFunc(<-terms, isEarlier)...)
+	report.Terms = append([]admin.Term{}, slices.DeleteFunc(terms(), isEarlier)...)
 	if name := a.localFacts(a.view()).MasterName(); name != "" {
 		report.Instance = name
 	}

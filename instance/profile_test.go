@@ -108,7 +108,9 @@ func TestNewInstanceFetchesTheProfileByItself(t *testing.T) {
 	// A report whose context has ended requests nothing from the peers.
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	pollUntil(t, "b has the figures of a", func() bool { return len(b.profile.Report(ended, time.Time{}).Steps) > 0 })
+	pollUntil(t, "b has the figures of a", func() bool {
+		return len(b.profile.Report(ended, time.Time{}, time.Now).Steps) > 0
+	})
 }
 
 // pollUntil waits for a condition for which there is no notification.

@@ -5,16 +5,27 @@ import "time"
 // DefaultProfileTime is how far a profile reaches back unless the request chooses another time.
 const DefaultProfileTime = 24 * time.Hour
 
+// ProfileOther is the name under which further workflows and steps are summed.
+const ProfileOther = "(other)"
+
+// These kinds of a [ProfileRow] have the time of a workflow that belongs to none of its steps.
+const (
+	// ProfileNoStep is the time in which no step ran, and no sleep or wait.
+	ProfileNoStep = "no-step"
+	// ProfileWaiting is the time that durable runs have slept, or have waited for a signal or a child.
+	ProfileWaiting = "waiting"
+)
+
 // Profile says how often the workflows and their steps have run, and how long they took, on all masters together.
 type Profile struct {
 	// Instance is the name of the present master. It is empty if there is none.
 	Instance string `json:"instance"`
 	// Since is when the first interval of the series begins. That is the interval which contains the requested time,
-	// or the first later one in which something has run.
+	// unless the cluster has first started later, or the figures do not reach back so far.
 	Since Time `json:"since"`
 	// Until is the time of the answer, which lies in the last interval of the series.
 	Until Time `json:"until"`
-	// IntervalMs is the length of each interval. It is a minute if the figures lie within the last three hours, and
+	// IntervalMs is the length of each interval. It is a minute if the series lies within the last three hours, and
 	// otherwise an hour.
 	IntervalMs int64 `json:"intervalMs"`
 	// Terms says who was master between Since and Until, the oldest first.
@@ -22,7 +33,7 @@ type Profile struct {
 	// Lost is always 0, because the figures do not pass through the queue of the plugins.
 	Lost uint64 `json:"lost"`
 	// Steps has a row for each workflow, followed by the rows of its steps. Both are sorted by total time, the
-	// greatest first.
+	// greatest first. The rows of the kinds "no-step" and "waiting" follow the steps.
 	Steps []ProfileRow `json:"steps"`
 }
 
@@ -31,16 +42,18 @@ type ProfileRow struct {
 	Workflow string `json:"workflow"`
 	// Step is empty in the workflow's own row. Beyond a limit, further steps and workflows count as "(other)".
 	Step string `json:"step"`
+	// Kind is "workflow", the kind of a step, "no-step" for the time in which no step ran, or "waiting" for the sleeps
+	// and waits of durable runs. For the last two, Step is only a label.
 	Kind string `json:"kind"`
-	// Runs is how often the step or workflow has ended.
+	// Runs is the number of attempts that have ended. A durable run counts once, however often it was resumed.
 	Runs uint64 `json:"runs"`
-	// Failures is how many of those runs did not succeed.
+	// Failures is how many of those attempts did not succeed.
 	Failures uint64 `json:"failures"`
-	// Duplicates is how often the message or the effect was skipped, because it had already ended. These are no runs.
+	// Duplicates is how often the message or the effect was skipped, because it had already ended. It is no attempt.
 	Duplicates uint64 `json:"duplicates"`
-	// PerMinute is the mean number of runs in a minute.
+	// PerMinute is the mean number of attempts in a minute.
 	PerMinute float64 `json:"perMinute"`
-	// Open is how many runs are in progress.
+	// Open is how many attempts are in progress, or how many durable runs have not ended.
 	Open int `json:"open"`
 	// TotalUs is the sum of the durations of all runs.
 	TotalUs int64 `json:"totalUs"`
@@ -50,6 +63,8 @@ type ProfileRow struct {
 	P99Us *int64 `json:"p99Us"`
 	// MaxUs is the longest of all durations. It is nil if no run was timed.
 	MaxUs *int64 `json:"maxUs"`
+	// SlowestID is the id of the message, or the key of the run, that has taken MaxUs. It is empty if it is unknown.
+	SlowestID string `json:"slowestId,omitempty"`
 	// Share is the row's time divided by its workflow's time, or 0 if the latter is 0. Both are TotalUs plus the time
 	// that the open runs have taken so far. The shares of nested and parallel steps can add up to more than 1.
 	Share float64 `json:"share"`
@@ -57,13 +72,19 @@ type ProfileRow struct {
 	Series ProfileSeries `json:"series,omitzero"`
 }
 
+// IsRemainder reports whether a row has time of its workflow that belongs to no step.
+func (r *ProfileRow) IsRemainder() bool { return r.Kind == ProfileNoStep || r.Kind == ProfileWaiting }
+
 // ProfileSeries has the figures of a row over time. All lists of a profile have the same length, and element i is for
 // the interval that begins at [Profile].Since plus i times IntervalMs. A run counts in the interval in which it ends.
 type ProfileSeries struct {
 	Runs       []uint64 `json:"runs"`
 	Failures   []uint64 `json:"failures"`
 	Duplicates []uint64 `json:"duplicates"`
-	// P50Us and P99Us are 0 for an interval in which no run was timed.
+	// P50Us, P99Us and MaxUs are 0 for an interval in which no run was timed.
 	P50Us []int64 `json:"p50Us"`
 	P99Us []int64 `json:"p99Us"`
+	MaxUs []int64 `json:"maxUs"`
+	// SlowestIDs has what [ProfileRow].SlowestID is for each interval. It is missing if no id is known.
+	SlowestIDs []string `json:"slowestIds,omitempty"`
 }

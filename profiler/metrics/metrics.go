@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin/promtext"
+	"github.com/interlok-ha/interlok-ha/internal/message/meter"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -22,12 +23,7 @@ const Other = "other"
 
 // bounds contains the upper bounds of the histogram's buckets in Row.Classes. The last bucket has no upper
 // bound.
-var bounds = [...]time.Duration{
-	10 * time.Microsecond, 100 * time.Microsecond,
-	time.Millisecond, 5 * time.Millisecond, 10 * time.Millisecond,
-	50 * time.Millisecond, 100 * time.Millisecond, 500 * time.Millisecond,
-	time.Second, 5 * time.Second, 10 * time.Second,
-}
+var bounds = meter.Buckets
 
 // Bounds returns the inclusive upper bounds of the histogram buckets in Row.Classes. The histogram has one
 // more bucket, for durations above the last bound.

@@ -3,6 +3,7 @@ package metrics
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -43,7 +44,7 @@ func TestRows(t *testing.T) {
 		r.Classes[2] != 1 || r.Classes[3] != 1 {
 		t.Errorf("a: %+v", r)
 	}
-	if r := rows[2]; r.Instance != "2" || r.Classes[len(Bounds())] != 1 {
+	if r := rows[2]; r.Instance != "2" || r.Classes[slices.Index(Bounds(), time.Hour)] != 1 {
 		t.Errorf("a, instance 2: %+v", r)
 	}
 }

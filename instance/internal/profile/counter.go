@@ -19,8 +19,20 @@ const (
 	// maxWorkflows and maxSteps limit the rows, because a program may put an id into each name.
 	maxWorkflows, maxSteps = 100, 400
 	// otherName is the name under which further workflows and steps are summed.
-	otherName = "(other)"
+	otherName = admin.ProfileOther
+	// idleAfter is for how long a name has to be unused until it makes room for others.
+	idleAfter = time.Minute
+	// jarWorkflow is the workflow under which the jar for Interlok reports that it is idle. It has no row.
+	jarWorkflow = "interlok-ha-profiler"
 )
+
+// remainderLabels has the kinds of rows for the time that belongs to no step, with what stands in place of a step.
+var remainderLabels = map[string]string{admin.ProfileNoStep: "(no step)", admin.ProfileWaiting: "(sleeps and waits)"}
+
+// remainderOf returns the name of such a row.
+func remainderOf(workflow, kind string) meter.Name {
+	return meter.Name{Workflow: workflow, Step: remainderLabels[kind], Kind: kind}
+}
 
 // rows has a value for each of a limited number of names. The zero value is empty.
 type rows[T any] struct {
@@ -38,9 +50,12 @@ func (t *rows[T]) of(n meter.Name) *T {
 	if t.byName[workflow] == nil && t.workflows >= maxWorkflows {
 		workflow.Workflow = otherName
 	}
-	whole := t.ensure(workflow, &t.workflows)
+	whole := t.ensure(workflow)
 	if n.Kind == meter.Workflow {
 		return whole
+	}
+	if remainderLabels[n.Kind] != "" {
+		return t.ensure(remainderOf(workflow.Workflow, n.Kind))
 	}
 
 	step := meter.Name{Workflow: workflow.Workflow, Kind: n.Kind}
@@ -49,21 +64,36 @@ func (t *rows[T]) of(n meter.Name) *T {
 		step.Step = otherName
 		step.Kind = admin.StepService
 	}
-	return t.ensure(step, &t.steps)
+	return t.ensure(step)
 }
 
-// ensure returns the row with this very name. If it has to add one that is no sum of others, it increments count.
-func (t *rows[T]) ensure(n meter.Name, count *int) *T {
+// ensure returns the row with this very name, which it adds if necessary.
+func (t *rows[T]) ensure(n meter.Name) *T {
 	if t.byName == nil {
 		t.byName = map[meter.Name]*T{}
 	}
 	if t.byName[n] == nil {
 		t.byName[n] = new(T)
-		if cmp.Or(n.Step, n.Workflow) != otherName {
-			*count++
-		}
+		t.addToCount(n, 1)
 	}
 	return t.byName[n]
+}
+
+// remove removes a row that exists.
+func (t *rows[T]) remove(n meter.Name) {
+	delete(t.byName, n)
+	t.addToCount(n, -1)
+}
+
+// addToCount changes the number of workflows or steps. Sums of other rows and remainders count as neither.
+func (t *rows[T]) addToCount(n meter.Name, change int) {
+	switch {
+	case cmp.Or(n.Step, n.Workflow) == otherName, remainderLabels[n.Kind] != "":
+	case n.Kind == meter.Workflow:
+		t.workflows += change
+	default:
+		t.steps += change
+	}
 }
 
 // sortedNames returns the names in a map, so that the steps of a workflow follow each other.
@@ -81,39 +111,65 @@ type counter struct {
 
 // liveRow has the figures of one workflow or step in this process.
 type liveRow struct {
-	// recent and durations have the runs since the last call of take. durations is nil if none of them was timed.
-	recent    totals
-	durations *hdr.Histogram
+	// recent has the runs since the last call of take. In the row of a workflow, noStep and waiting have the parts of
+	// their time that belong to no step.
+	recent, noStep, waiting tally
+	// usedAt is when take has last found figures in the row.
+	usedAt time.Time
 
-	// lifetime has all runs, and buckets counts their durations by [bucketBounds].
+	// lifetime has all runs, and buckets counts their durations by [meter.Buckets].
 	lifetime totals
-	buckets  [len(bucketBounds) + 1]uint64
+	buckets  [len(meter.Buckets) + 1]uint64
+}
+
+// tally counts runs. durations is nil if none of them was timed.
+type tally struct {
+	totals
+	durations *hdr.Histogram
+}
+
+// count adds a run of the message with this id. Its duration is unknown unless took is above 0.
+func (t *tally) count(id string, took time.Duration) {
+	t.runs++
+	if took <= 0 {
+		return
+	}
+
+	t.add(totals{time: float64(took), max: min(took, longest), slowestID: id})
+	if t.durations == nil {
+		t.durations = newHistogram()
+	}
+	_ = t.durations.RecordValue(int64(min(took, longest))) // The value is within the range.
 }
 
 // Count implements [meter.Counter].
-func (c *counter) Count(n meter.Name, took time.Duration, hasFailed bool) {
-	run := totals{runs: 1}
-	if hasFailed {
-		run.failures = 1
+func (c *counter) Count(run meter.Run) {
+	if run.Workflow == jarWorkflow {
+		return
 	}
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	r := c.rows.of(n)
+	r := c.rows.of(run.Name)
 
-	if took > 0 {
-		run.max = min(took, longest)
-		run.time = float64(took)
-		if r.durations == nil {
-			r.durations = newHistogram()
-		}
-		_ = r.durations.RecordValue(int64(run.max)) // The value is within the range.
-
-		bucket, _ := slices.BinarySearch(bucketBounds[:], took)
-		r.buckets[bucket]++
+	r.recent.count(run.ID, run.Took)
+	r.lifetime.runs++
+	if run.HasFailed {
+		r.recent.failures++
+		r.lifetime.failures++
 	}
-	r.recent.add(run)
-	r.lifetime.add(run)
+	if run.Took > 0 {
+		bucket, _ := slices.BinarySearch(meter.Buckets[:], run.Took)
+		r.buckets[bucket]++
+		r.lifetime.time += float64(run.Took)
+	}
+
+	if run.NoStep > 0 {
+		r.noStep.count(run.ID, run.NoStep)
+	}
+	if run.Waited > 0 {
+		r.waiting.count(run.ID, run.Waited)
+	}
 }
 
 // Skip implements [meter.Counter].
@@ -131,24 +187,42 @@ func (c *counter) take() iter.Seq2[meter.Name, *figures] {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	taken := map[meter.Name]liveRow{}
+	now := time.Now()
+	taken := map[meter.Name]tally{}
 	for name, r := range c.rows.byName {
-		if r.recent != (totals{}) {
-			taken[name] = *r
-			r.recent = totals{}
-			r.durations = nil
+		move := func(from *tally, to meter.Name) {
+			if *from != (tally{}) {
+				taken[to] = *from
+				*from = tally{}
+				r.usedAt = now
+			}
 		}
+		move(&r.recent, name)
+		move(&r.noStep, remainderOf(name.Workflow, admin.ProfileNoStep))
+		move(&r.waiting, remainderOf(name.Workflow, admin.ProfileWaiting))
+	}
+	if c.rows.workflows >= maxWorkflows || c.rows.steps >= maxSteps {
+		c.dropUnusedSince(now.Add(-idleAfter))
 	}
 
 	return func(yield func(meter.Name, *figures) bool) {
-		for name, r := range taken {
-			f := figures{totals: r.recent}
-			if r.durations != nil {
-				copy(f.bins[:], r.durations.Export().Counts)
+		for name, t := range taken {
+			f := figures{totals: t.totals}
+			if t.durations != nil {
+				copy(f.bins[:], t.durations.Export().Counts)
 			}
 			if !yield(name, &f) {
 				return
 			}
+		}
+	}
+}
+
+// dropUnusedSince makes room for new names. The metrics lose the rows that it drops. The caller holds c.mu.
+func (c *counter) dropUnusedSince(limit time.Time) {
+	for name, r := range c.rows.byName {
+		if r.usedAt.Before(limit) {
+			c.rows.remove(name)
 		}
 	}
 }

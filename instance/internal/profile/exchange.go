@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
+	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/message/meter"
 )
@@ -19,6 +20,8 @@ import (
 const (
 	// fetchTimeout limits the time for fetching pages in the background.
 	fetchTimeout = 30 * time.Second
+	// announcedTimeout limits the time for fetching the pages that a peer has announced.
+	announcedTimeout = 5 * time.Second
 	// maxListed limits the pages in an index, which has to fit into one answer.
 	maxListed = 8000
 	// withOpenRuns is the argument that requests the field Open of an index.
@@ -62,7 +65,7 @@ func (p *Profile) Answer(from netip.AddrPort, q cachetypes.Question) []byte {
 			}
 		}
 	case peerinfo.ProfileChanged:
-		ctx, cancel := context.WithTimeout(context.Background(), period)
+		ctx, cancel := context.WithTimeout(context.Background(), announcedTimeout)
 		defer cancel()
 		p.catchUpWith(ctx, from)
 	}
@@ -82,10 +85,17 @@ func (p *Profile) ownIndex(listsOpenRuns bool) (own index) {
 	}
 
 	var open rows[openRow]
-	p.cfg.Running(func(n meter.Name, soFar time.Duration) {
-		r := open.of(n)
+	p.cfg.Running(func(run meter.Run) {
+		r := open.of(run.Name)
 		r.Count++
-		r.Nanos += float64(max(0, soFar))
+		r.Nanos += float64(max(0, run.Took))
+
+		if run.NoStep > 0 {
+			open.of(remainderOf(run.Workflow, admin.ProfileNoStep)).Nanos += float64(run.NoStep)
+		}
+		if run.Waited > 0 {
+			open.of(remainderOf(run.Workflow, admin.ProfileWaiting)).Nanos += float64(run.Waited)
+		}
 	})
 	for n, r := range open.byName {
 		own.Open = append(own.Open, openRow{n.Workflow, n.Step, n.Kind, r.Count, r.Nanos})

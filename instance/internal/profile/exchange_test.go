@@ -29,7 +29,7 @@ func TestCrashLosesOnlyTheLastSeconds(t *testing.T) {
 		a = n.start(1, dirOfA)
 		synctest.Sleep(2 * memberCheck)
 		a.wantRuns(127)
-		if got := rowOf(b.Report(t.Context(), time.Time{}), orders).Runs; got != 127 {
+		if got := rowOf(b.Report(t.Context(), time.Time{}, time.Now), orders).Runs; got != 127 {
 			t.Errorf("the report has %d runs, want 127", got)
 		}
 	})
@@ -118,11 +118,11 @@ func TestSlaveShowsWhatIsOpenOnTheMaster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		n.start(1, t.TempDir()).cfg.Running = func(visit meter.Visitor) {
-			visit(orders, 4*time.Second)
-			visit(charge, time.Second)
+			visit(succeeded(orders, 4*time.Second))
+			visit(succeeded(charge, time.Second))
 		}
 
-		got := rowOf(n.start(2, t.TempDir()).Report(t.Context(), time.Time{}), charge)
+		got := rowOf(n.start(2, t.TempDir()).Report(t.Context(), time.Time{}, time.Now), charge)
 		if got.Open != 1 || got.Share != 0.25 {
 			t.Errorf("the row of the step is %+v, want 1 open run with a share of 0.25", got)
 		}
@@ -172,5 +172,21 @@ func TestNewPeerIsAskedUntilItAnswers(t *testing.T) {
 		n.isDown.Store(false)
 		synctest.Sleep(2 * memberCheck)
 		b.wantRuns(5)
+	})
+}
+
+func TestPeerAndDiskHaveTheFiguresAfterASecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(t)
+		a := n.start(1, t.TempDir())
+		b := n.start(2, t.TempDir())
+		synctest.Sleep(2*memberCheck + time.Millisecond)
+
+		a.deliver(1)
+		synctest.Sleep(time.Second)
+		b.wantRuns(1)
+		if got := rowOf(Open(a.cfg).ownReport(), orders).Runs; got != 1 {
+			t.Errorf("the disk has %d runs, want 1", got)
+		}
 	})
 }

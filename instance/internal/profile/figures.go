@@ -3,6 +3,7 @@ package profile
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 	"time"
 
 	hdr "github.com/HdrHistogram/hdrhistogram-go"
@@ -26,6 +27,8 @@ type totals struct {
 	// time is the sum of the durations in nanoseconds. Many runs that sleep for days would overflow a Duration.
 	time float64
 	max  time.Duration
+	// slowestID names the message that has taken max. It is empty if that is unknown.
+	slowestID string
 }
 
 func (t *totals) add(more totals) {
@@ -33,7 +36,10 @@ func (t *totals) add(more totals) {
 	t.failures += more.failures
 	t.duplicates += more.duplicates
 	t.time += more.time
-	t.max = max(t.max, more.max)
+	if more.max > t.max {
+		t.max = more.max
+		t.slowestID = more.slowestID
+	}
 }
 
 // figures describes the runs of one row during some time.
@@ -85,6 +91,10 @@ func micros(d time.Duration) int64 { return max(1, d.Round(time.Microsecond).Mic
 //	the sum of the durations in µs, the longest in ns
 //	P50 and P99 in µs, so that a series needs no histograms
 //	the count of each bin up to the last that has one; a 0 is followed by the number of empty bins that it stands for
+//	if the id of the slowest message is known: 0, and binCount plus the length of that id
+//	for each 8 bytes of the id: 0, and those bytes as a number, little endian
+//
+// The id has the form of empty bins after the last one, so that 0.15.0 accepts the cell, and passes it on.
 type cell []byte
 
 func (f *figures) encode() (c cell) {
@@ -106,6 +116,21 @@ func (f *figures) encode() (c cell) {
 		}
 		c = binary.AppendUvarint(c, uint64(count))
 	}
+	return appendID(c, f.slowestID)
+}
+
+// appendID appends the last fields of a cell.
+func appendID(c cell, id string) cell {
+	if id == "" {
+		return c
+	}
+
+	c = binary.AppendUvarint(append(c, 0), binCount+uint64(len(id)))
+	for part := range slices.Chunk([]byte(id), 8) {
+		var padded [8]byte
+		copy(padded[:], part)
+		c = binary.AppendUvarint(append(c, 0), binary.LittleEndian.Uint64(padded[:]))
+	}
 	return c
 }
 
@@ -122,12 +147,15 @@ func (f *figures) addCell(c cell) (t totals, p percentiles, isValid bool) {
 	t.max = time.Duration(min(r.number(), uint64(longest)))
 	p.p50 = int64(r.number())
 	p.p99 = int64(r.number())
-	f.add(t)
 
 	for bin := uint64(0); len(r.rest) > 0; {
 		switch count := r.number(); {
 		case count == 0:
-			bin += min(r.number(), binCount)
+			if empty := r.number(); empty < binCount {
+				bin += empty
+			} else {
+				t.slowestID = r.id(empty - binCount)
+			}
 		case bin >= binCount || count > maxCount:
 			return t, p, false
 		default:
@@ -135,6 +163,8 @@ func (f *figures) addCell(c cell) (t totals, p percentiles, isValid bool) {
 			bin++
 		}
 	}
+
+	f.add(t)
 	return t, p, !r.isDamaged
 }
 
@@ -153,6 +183,16 @@ func (r *reader) number() uint64 {
 
 	r.rest = r.rest[size:]
 	return n
+}
+
+// id reads the id that ends a cell.
+func (r *reader) id(length uint64) string {
+	var id []byte
+	for uint64(len(id)) < length && !r.isDamaged {
+		r.number() // A 0 precedes each part.
+		id = binary.LittleEndian.AppendUint64(id, r.number())
+	}
+	return string(id[:min(length, uint64(len(id)))])
 }
 
 // text reads a length, and then as many bytes.

@@ -7,14 +7,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/meter"
 )
 
-// bucketBounds has the upper bounds of the buckets in the metrics. A last bucket has no bound.
-var bucketBounds = [...]time.Duration{
-	100 * time.Microsecond, time.Millisecond, 2500 * time.Microsecond, 5 * time.Millisecond,
-	10 * time.Millisecond, 25 * time.Millisecond, 50 * time.Millisecond,
-	100 * time.Millisecond, 250 * time.Millisecond, 500 * time.Millisecond,
-	time.Second, 2500 * time.Millisecond, 5 * time.Second, 10 * time.Second, time.Minute, 10 * time.Minute, time.Hour,
-}
-
 // WriteMetrics writes what this process has counted. Prometheus itself sums the instances.
 func (c *counter) WriteMetrics(m *promtext.Metrics) {
 	all := map[meter.Name]liveRow{}
@@ -33,18 +25,18 @@ func (c *counter) WriteMetrics(m *promtext.Metrics) {
 		}
 	}
 
-	count("profile_runs_total", "Runs of a workflow or a step that have ended on this instance.",
+	count("profile_runs_total", "Attempts of a workflow or a step that have ended on this instance.",
 		func(t totals) uint64 { return t.runs })
-	count("profile_failures_total", "Runs of a workflow or a step that have not succeeded.",
+	count("profile_failures_total", "Attempts of a workflow or a step that have not succeeded.",
 		func(t totals) uint64 { return t.failures })
 	count("profile_duplicates_total", "Messages and effects that were skipped, because they had already ended.",
 		func(t totals) uint64 { return t.duplicates })
 
 	var bounds []float64
-	for _, bound := range bucketBounds {
+	for _, bound := range meter.Buckets {
 		bounds = append(bounds, bound.Seconds())
 	}
-	m.Histogram("profile_seconds", "How long the runs of a workflow or a step took. It needs the token.")
+	m.Histogram("profile_seconds", "How long the attempts of a workflow or a step took. It needs the token.")
 	for _, name := range names {
 		r := all[name]
 		m.Buckets(bounds, r.buckets[:], r.lifetime.time/float64(time.Second), labels(name)...)

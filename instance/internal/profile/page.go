@@ -5,7 +5,9 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"iter"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/meter"
@@ -24,7 +26,7 @@ var scales = [...]struct {
 	width, kept time.Duration
 	room        int
 }{
-	minutes: {time.Minute, 3 * time.Hour, 5 << 20},
+	minutes: {time.Minute, 3 * time.Hour, 7 << 20},
 	hours:   {time.Hour, 7 * 24 * time.Hour, 9 << 20},
 }
 
@@ -54,9 +56,14 @@ type page struct {
 	bytes []byte
 	// rows is the part of the bytes that has the rows.
 	rows []byte
+	// idBytes is how many of the bytes the ids of messages take.
+	idBytes int
 }
 
 const pageMagic = "ILHPROF1"
+
+// maxIDBytes limits the ids in a page, which has to fit into one answer and one small file.
+const maxIDBytes = 128 << 10
 
 // parsePage returns the page in b, or nil if b is none.
 func parsePage(b []byte) *page {
@@ -81,16 +88,7 @@ func parsePage(b []byte) *page {
 	p.Start = int64(start)
 	p.rows = r.rest
 
-	var scratch figures
-	for len(r.rest) > 0 {
-		for range 3 { // Three texts precede the cell of each row.
-			r.text()
-		}
-		if _, _, isValid := scratch.addCell(r.text()); !isValid {
-			return nil
-		}
-	}
-	if r.isDamaged {
+	if !p.measureIDs() {
 		return nil
 	}
 	return p
@@ -117,13 +115,15 @@ func (p *page) cells() iter.Seq2[meter.Name, cell] {
 type draft struct {
 	header
 	cells map[meter.Name]cell
+	// usedAt says when each cell has last changed.
+	usedAt map[meter.Name]time.Time
 }
 
 // add adds figures for the time at. If that lies in another interval, the draft becomes a new page. So a clock that
 // is set back overwrites nothing.
 func (d *draft) add(s scale, at time.Time, name meter.Name, f *figures) {
 	if start := at.Truncate(scales[s].width).Unix(); d.cells == nil || d.Start != start {
-		*d = draft{header{ID: rand.Uint64(), Scale: s, Start: start}, map[meter.Name]cell{}}
+		*d = draft{header{ID: rand.Uint64(), Scale: s, Start: start}, map[meter.Name]cell{}, map[meter.Name]time.Time{}}
 	}
 
 	sum := *f
@@ -131,30 +131,106 @@ func (d *draft) add(s scale, at time.Time, name meter.Name, f *figures) {
 		sum.addCell(earlier)
 	}
 	d.cells[name] = sum.encode()
+	d.usedAt[name] = at
+}
+
+// limitRows sums the names that have been idle longest under [otherName], if there are too many.
+func (d *draft) limitRows() {
+	names := sortedNames(d.cells)
+	slices.SortStableFunc(names, func(a, b meter.Name) int { return d.usedAt[b].Compare(d.usedAt[a]) })
+
+	var limited rows[[]cell]
+	for _, name := range names {
+		row := limited.of(name)
+		*row = append(*row, d.cells[name])
+	}
+
+	clear(d.cells)
+	for name, row := range limited.byName {
+		if len(*row) > 0 {
+			d.cells[name] = sumOf(*row)
+		}
+	}
+	maps.DeleteFunc(d.usedAt, func(name meter.Name, _ time.Time) bool { return d.cells[name] == nil })
+}
+
+// sumOf returns the sum of valid cells.
+func sumOf(cells []cell) cell {
+	if len(cells) == 1 {
+		return cells[0]
+	}
+
+	var sum figures
+	for _, c := range cells {
+		sum.addCell(c)
+	}
+	return sum.encode()
 }
 
 // nextVersion returns the present content as a page.
 func (d *draft) nextVersion() *page {
 	d.Version++
+	d.limitRows()
+
+	p := newPage(d.header, d.cells)
+	if p.idBytes > maxIDBytes {
+		return p.withoutIDs()
+	}
+	return p
+}
+
+// withoutIDs returns a page with the same version and figures that names no message.
+func (p *page) withoutIDs() *page {
+	cells := map[meter.Name]cell{}
+	for name, c := range p.cells() {
+		var f figures
+		f.addCell(c)
+		f.slowestID = ""
+		cells[name] = f.encode()
+	}
+	return newPage(p.header, cells)
+}
+
+// newPage returns the page with these valid cells.
+func newPage(h header, cells map[meter.Name]cell) *page {
 	b := []byte(pageMagic)
-	for _, n := range []uint64{d.ID, d.Version, uint64(d.Scale), uint64(d.Start)} {
+	for _, n := range []uint64{h.ID, h.Version, uint64(h.Scale), uint64(h.Start)} {
 		b = binary.AppendUvarint(b, n)
 	}
 	rowsBegin := len(b)
 
 	var previous string
-	for _, name := range sortedNames(d.cells) {
+	for _, name := range sortedNames(cells) {
 		workflow := name.Workflow
 		if workflow == previous {
 			workflow = ""
 		}
 		previous = name.Workflow
 
-		for _, text := range []string{workflow, name.Step, name.Kind, string(d.cells[name])} {
+		for _, text := range []string{workflow, name.Step, name.Kind, string(cells[name])} {
 			b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
 		}
 	}
 
 	b = bytes.Clone(binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))) // The copy has no spare capacity.
-	return &page{header: d.header, bytes: b, rows: b[rowsBegin : len(b)-crc32.Size]}
+	p := &page{header: h, bytes: b, rows: b[rowsBegin : len(b)-crc32.Size]}
+	p.measureIDs()
+	return p
+}
+
+// measureIDs sets p.idBytes, and reports whether all rows are valid.
+func (p *page) measureIDs() (isValid bool) {
+	var scratch figures
+	r := reader{rest: p.rows}
+	for len(r.rest) > 0 {
+		for range 3 { // Three texts precede the cell of each row.
+			r.text()
+		}
+		t, _, isValid := scratch.addCell(r.text())
+		if !isValid {
+			return false
+		}
+		p.idBytes += len(appendID(nil, t.slowestID))
+	}
+	return !r.isDamaged
 }

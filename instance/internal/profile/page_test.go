@@ -19,14 +19,14 @@ func withChecksum(body []byte) []byte {
 
 func TestBytesOfAPage(t *testing.T) {
 	var c counter
-	c.Count(charge, time.Millisecond, false)
-	c.Count(charge, time.Millisecond, false)
-	c.Count(charge, 0, true)
+	c.Count(succeeded(charge, time.Millisecond))
+	c.Count(succeeded(charge, time.Millisecond))
+	c.Count(failed(charge, 0))
 	for range 4 {
 		c.Skip(charge)
 	}
 
-	d := draft{header{ID: 7, Version: 1, Scale: hours, Start: 3600}, map[meter.Name]cell{}}
+	d := draft{header{ID: 7, Version: 1, Scale: hours, Start: 3600}, map[meter.Name]cell{}, map[meter.Name]time.Time{}}
 	for name, f := range c.take() {
 		d.add(hours, time.Unix(3700, 0), name, f)
 	}
@@ -60,4 +60,21 @@ func FuzzParsePage(f *testing.F) {
 		}
 		sum.percentiles()
 	})
+}
+
+// 0.15.0 reads each 0 and the number after it as empty bins, and accepts any number of those at the end of a cell.
+func TestIDHasTheFormOfEmptyBins(t *testing.T) {
+	f := figures{totals: totals{runs: 1, max: 1, slowestID: "order-123\x00"}}
+	f.bins[0] = 1
+
+	const want = "\x01\x00\x00\x00\x01\x01\x01" + "\x01" +
+		"\x00\x9a\x06" + "\x00\xef\xe4\x91\xab\xa6\xae\xcb\x98\x32" + "\x00\x33"
+	if got := f.encode(); string(got) != want {
+		t.Errorf("the cell is %q, want %q", got, want)
+	}
+
+	var read figures
+	if _, _, isValid := read.addCell(cell(want)); !isValid || read != f {
+		t.Errorf("the cell is read as %+v, want %+v", read.totals, f.totals)
+	}
 }

@@ -29,18 +29,20 @@ func (p *Plugin) Observe(batch []profiler.Event) {
 	for i := range batch {
 		e := &batch[i]
 		message := flight{e.Flight, e.ID}
-		hasFailed := e.Phase != profiler.Completed
+		run := meter.Run{ID: e.ID, Took: e.Took, HasFailed: e.Phase != profiler.Completed}
 
 		switch {
 		case e.Order == 1 && e.Phase == profiler.Started:
 			p.workflows[message] = e.Step.Name()
 		case e.Order == 1:
 			delete(p.workflows, message)
-			p.counter.Count(meter.OfWorkflow(e.Step.Name()), e.Took, hasFailed)
+			run.Name = meter.OfWorkflow(e.Step.Name())
+			p.counter.Count(run)
 		case e.Order > 1 && e.Phase != profiler.Started:
 			if workflow, isKnown := p.workflows[message]; isKnown {
 				kind := strings.ToLower(e.Step.Kind().String())
-				p.counter.Count(meter.OfStep(workflow, e.Step.Name(), kind), e.Took, hasFailed)
+				run.Name = meter.OfStep(workflow, e.Step.Name(), kind)
+				p.counter.Count(run)
 			}
 		}
 	}

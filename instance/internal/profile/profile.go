@@ -21,7 +21,7 @@ import (
 )
 
 // period is how often new figures are stored, and announced to the peers. A minute is a multiple of it.
-const period = 5 * time.Second
+const period = time.Second
 
 // Config holds what a Profile needs from its instance.
 type Config struct {

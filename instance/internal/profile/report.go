@@ -12,24 +12,25 @@ import (
 )
 
 // Report returns the figures of all instances from a time on. It first fetches what the peers have counted, as long as
-// ctx permits. The caller adds the master and the terms.
-func (p *Profile) Report(ctx context.Context, since time.Time) admin.Profile {
-	indexes := p.catchUp(ctx)
-	return p.sum(since, append(indexes, p.ownIndex(true)))
+// ctx permits. It then calls firstStart, which returns when the cluster has first started. The caller adds the master
+// and the terms.
+func (p *Profile) Report(ctx context.Context, since time.Time, firstStart func() time.Time) admin.Profile {
+	indexes := append(p.catchUp(ctx), p.ownIndex(true))
+	return p.sum(since, firstStart(), indexes)
 }
 
-// pagesSince returns the pages from a time on, the oldest first. They are those of minutes if these reach back far
-// enough.
-func (s *store) pagesSince(since time.Time) ([]*page, scale) {
-	ofHours, _ := s.since(hours, since)
-	if len(ofHours) > 0 && ofHours[0].start().After(since) {
-		since = ofHours[0].start()
-	}
+// pagesSince returns the pages from a time on, the oldest first, and the time from which they are complete. They are
+// those of minutes if these reach back far enough, or to the beginning of the cluster.
+func (s *store) pagesSince(since, firstStart time.Time) ([]*page, scale, time.Time) {
+	ofHours, hoursBegin := s.since(hours, since)
+	ofMinutes, minutesBegin := s.since(minutes, since)
 
-	if ofMinutes, isWhole := s.since(minutes, since); isWhole || len(ofHours) == 0 {
-		return ofMinutes, minutes
+	// The history may have lost the first terms, so the figures can begin before firstStart.
+	hasOlderFigures := len(ofHours) > 0 && ofHours[0].start().Before(minutesBegin)
+	if since.Before(minutesBegin) && (firstStart.Before(minutesBegin) || hasOlderFigures) {
+		return ofHours, hours, hoursBegin
 	}
-	return ofHours, hours
+	return ofMinutes, minutes, minutesBegin
 }
 
 // gathered has what the pages and the indexes say about one row.
@@ -46,16 +47,22 @@ type placedCell struct {
 }
 
 // sum returns the figures of the stored pages from a time on, with the open runs that the indexes list.
-func (p *Profile) sum(since time.Time, indexes []index) admin.Profile {
+func (p *Profile) sum(since, firstStart time.Time, indexes []index) admin.Profile {
 	now := time.Now()
-	pages, of := p.store.pagesSince(since)
+	pages, of, begin := p.store.pagesSince(since, firstStart)
 	width := scales[of].width
 
-	// A page can lie in the future, because it has the time of its writer. It then counts for the last interval.
-	first := now.Truncate(width)
-	if len(pages) > 0 && pages[0].start().Before(first) {
-		first = pages[0].start()
+	// The figures cover whole intervals, but no time before the cluster's first start.
+	begin = laterOf(begin.Truncate(width), firstStart)
+	if len(pages) > 0 && !pages[0].start().Add(width).After(begin) {
+		begin = pages[0].start()
 	}
+	if begin.After(now) {
+		begin = now
+	}
+
+	// A page can lie in the future, because it has the time of its writer. It then counts for the last interval.
+	first := begin.Truncate(width)
 	intervals := int(now.Sub(first)/width) + 1
 
 	var all rows[gathered]
@@ -74,22 +81,23 @@ func (p *Profile) sum(since time.Time, indexes []index) admin.Profile {
 		}
 	}
 
+	// The pages of 0.15.0 have the workflow of the jar.
+	delete(all.byName, meter.OfWorkflow(jarWorkflow))
+
 	report := admin.Profile{
 		Since:      admin.Time{Time: first},
 		Until:      admin.Time{Time: now},
 		IntervalMs: width.Milliseconds(),
 		Steps:      sortedRows(&all, intervals),
 	}
-	if len(report.Steps) == 0 && since.Before(first) {
-		report.Since.Time = since
-	}
 	for i := range report.Steps {
-		report.Steps[i].PerMinute = float64(report.Steps[i].Runs) / max(1, now.Sub(first).Minutes())
+		report.Steps[i].PerMinute = float64(report.Steps[i].Runs) / max(1, now.Sub(begin).Minutes())
 	}
 	return report
 }
 
-// sortedRows returns each workflow's row followed by those of its steps, both with the greatest total first.
+// sortedRows returns each workflow's row followed by those of its steps, both with the greatest total first. The
+// remainders of a workflow follow its steps.
 func sortedRows(all *rows[gathered], intervals int) []admin.ProfileRow {
 	list := make([]admin.ProfileRow, 0, len(all.byName))
 	var workflowTime float64
@@ -111,12 +119,17 @@ func sortedRows(all *rows[gathered], intervals int) []admin.ProfileRow {
 		list = append(list, row)
 	}
 
-	depth := func(r admin.ProfileRow) int { return min(len(r.Step), 1) }
+	place := func(r admin.ProfileRow) int {
+		if r.IsRemainder() {
+			return 2
+		}
+		return min(len(r.Step), 1)
+	}
 	slices.SortStableFunc(list, func(a, b admin.ProfileRow) int {
 		return cmp.Or(
 			cmp.Compare(workflowTotals[b.Workflow], workflowTotals[a.Workflow]),
 			cmp.Compare(a.Workflow, b.Workflow),
-			cmp.Compare(depth(a), depth(b)),
+			cmp.Compare(place(a), place(b)),
 			cmp.Compare(b.TotalUs, a.TotalUs),
 		)
 	})
@@ -131,6 +144,8 @@ func (g *gathered) row(name meter.Name, intervals int) admin.ProfileRow {
 		Duplicates: make([]uint64, intervals),
 		P50Us:      make([]int64, intervals),
 		P99Us:      make([]int64, intervals),
+		MaxUs:      make([]int64, intervals),
+		SlowestIDs: make([]string, intervals),
 	}
 
 	var whole figures
@@ -147,7 +162,14 @@ func (g *gathered) row(name meter.Name, intervals int) admin.ProfileRow {
 		series.Duplicates[i] = t.duplicates
 		series.P50Us[i] = p.p50
 		series.P99Us[i] = p.p99
+		if t.max > 0 {
+			series.MaxUs[i] = micros(t.max)
+			series.SlowestIDs[i] = t.slowestID
+		}
 		rest = rest[count:]
+	}
+	if cmp.Or(series.SlowestIDs...) == "" {
+		series.SlowestIDs = nil
 	}
 
 	row := admin.ProfileRow{
@@ -159,6 +181,7 @@ func (g *gathered) row(name meter.Name, intervals int) admin.ProfileRow {
 		Duplicates: whole.duplicates,
 		Open:       g.open.Count,
 		TotalUs:    int64(math.Round(whole.time / float64(time.Microsecond))),
+		SlowestID:  whole.slowestID,
 		Series:     series,
 	}
 	if whole.max > 0 {

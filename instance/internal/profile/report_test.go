@@ -6,11 +6,13 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/promtext"
 	"github.com/interlok-ha/interlok-ha/internal/message/meter"
 )
 
@@ -30,30 +32,32 @@ func TestSeriesHasMinutesForThreeHoursAndThenHours(t *testing.T) {
 		}
 		wantSeries := func(since time.Time, interval time.Duration, want admin.ProfileSeries) {
 			t.Helper()
-			report := p.sum(since, []index{p.ownIndex(false)})
+			report := p.sum(since, began, []index{p.ownIndex(false)})
 			got := rowOf(report, orders).Series
 			if fmt.Sprint(got) != fmt.Sprint(want) || report.IntervalMs != interval.Milliseconds() {
 				t.Errorf("the series has %v by %d ms, want %v by %v", got, report.IntervalMs, want, interval)
 			}
 		}
 
-		p.Count(orders, 100*time.Microsecond, true)
+		p.Count(failed(orders, 100*time.Microsecond))
 		after(2 * time.Minute)
-		p.Count(orders, 0, false)
+		p.Count(succeeded(orders, 0))
 		p.Skip(orders)
 		wantSeries(began.Add(-24*time.Hour), time.Minute, admin.ProfileSeries{
 			Runs: []uint64{1, 0, 1}, Failures: []uint64{1, 0, 0}, Duplicates: []uint64{0, 0, 1},
-			P50Us: []int64{100, 0, 0}, P99Us: []int64{100, 0, 0},
+			P50Us: []int64{100, 0, 0}, P99Us: []int64{100, 0, 0}, MaxUs: []int64{100, 0, 0},
 		})
 
 		after(4 * time.Hour)
-		p.Count(orders, 0, false)
+		p.Count(succeeded(orders, 0))
 		wantSeries(began.Add(-24*time.Hour), time.Hour, admin.ProfileSeries{
 			Runs: []uint64{2, 0, 0, 0, 1}, Failures: []uint64{1, 0, 0, 0, 0}, Duplicates: []uint64{1, 0, 0, 0, 0},
-			P50Us: []int64{100, 0, 0, 0, 0}, P99Us: []int64{100, 0, 0, 0, 0},
+			P50Us: []int64{100, 0, 0, 0, 0}, P99Us: []int64{100, 0, 0, 0, 0}, MaxUs: []int64{100, 0, 0, 0, 0},
 		})
+		noCounts, noTimes := make([]uint64, 181), make([]int64, 181)
 		wantSeries(time.Now().Add(-3*time.Hour), time.Minute, admin.ProfileSeries{
-			Runs: []uint64{1}, Failures: []uint64{0}, Duplicates: []uint64{0}, P50Us: []int64{0}, P99Us: []int64{0},
+			Runs: append(make([]uint64, 180), 1), Failures: noCounts, Duplicates: noCounts,
+			P50Us: noTimes, P99Us: noTimes, MaxUs: noTimes,
 		})
 
 		after(7*24*time.Hour - 2*time.Hour)
@@ -70,7 +74,7 @@ func TestPercentilesAreWithinFivePercent(t *testing.T) {
 		times := make([]time.Duration, 60)
 		for i := range times {
 			times[i] = time.Duration(float64(typical) * math.Exp(random.NormFloat64()/2))
-			p.Count(charge, times[i], false)
+			p.Count(succeeded(charge, times[i]))
 			if i == 20 { // The rest is counted as if by another master.
 				p.collect()
 				p.drafts = [len(scales)]draft{}
@@ -90,10 +94,10 @@ func TestPercentilesAreWithinFivePercent(t *testing.T) {
 func TestFurtherNamesAreSummedAsOther(t *testing.T) {
 	p := openAlone(t)
 	for i := range maxSteps + 50 {
-		p.Count(meter.OfStep("orders", fmt.Sprint("mail ", i), admin.StepProducer), time.Millisecond, false)
+		p.Count(succeeded(meter.OfStep("orders", fmt.Sprint("mail ", i), admin.StepProducer), time.Millisecond))
 	}
 	for i := range maxWorkflows + 9 {
-		p.Count(meter.OfWorkflow(fmt.Sprint("import ", i)), time.Millisecond, false)
+		p.Count(succeeded(meter.OfWorkflow(fmt.Sprint("import ", i)), time.Millisecond))
 	}
 
 	report := p.ownReport()
@@ -104,18 +108,21 @@ func TestFurtherNamesAreSummedAsOther(t *testing.T) {
 	}
 }
 
+const uuid = "0b8f6a52-7c1e-4d0a-9f43-5be2c7d81a96"
+
 // fillWeek stores a week in which each of so many steps has run every second, with times that spread over a factor of
 // about 300.
-func fillWeek(p *Profile, steps int) {
+func fillWeek(p *Profile, steps int, slowestID string) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for s, limits := range scales {
 		var c counter
 		for range limits.width / time.Second {
-			c.Count(charge, time.Duration(float64(20*time.Millisecond)*math.Exp(0.8*random.NormFloat64())), false)
+			c.Count(succeeded(charge, time.Duration(float64(20*time.Millisecond)*math.Exp(0.8*random.NormFloat64()))))
 		}
 
-		d := draft{header{Scale: scale(s)}, map[meter.Name]cell{}}
+		d := draft{header{Scale: scale(s)}, map[meter.Name]cell{}, map[meter.Name]time.Time{}}
 		for _, f := range c.take() {
+			f.slowestID = slowestID
 			for i := range steps {
 				d.cells[meter.OfStep("orders", fmt.Sprint("validate-step-", i), admin.StepService)] = f.encode()
 			}
@@ -134,17 +141,19 @@ func (s *store) bytes() int { return s.shelves[minutes].size + s.shelves[hours].
 func TestWeekOf200StepsFitsAndMoreDropTheOldest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := openAlone(t)
-		fillWeek(p, 200)
-		if pages := len(p.store.all()); pages != 169+181 {
-			t.Errorf("%d pages are kept in %d bytes, want all %d", pages, p.store.bytes(), 169+181)
+		fillWeek(p, 200, uuid)
+		pages := p.store.all()
+		isHourWithoutIDs := func(p *page) bool { return p.Scale == hours && p.idBytes == 0 }
+		if len(pages) != 169+181 || slices.ContainsFunc(pages, isHourWithoutIDs) {
+			t.Errorf("%d pages are kept in %d bytes, want all, and the ids of each hour", len(pages), p.store.bytes())
 		}
 
 		p = openAlone(t)
-		fillWeek(p, maxSteps)
+		fillWeek(p, maxSteps, uuid)
 		kept, _ := p.store.since(hours, time.Time{})
 		oldest := header{Scale: hours, Start: time.Now().Add(-scales[hours].kept).Unix(), Version: 1}
-		if p.store.bytes() > 14<<20 || !kept[len(kept)-1].start().Equal(time.Now()) || p.store.lacks(oldest) {
-			t.Errorf("%d hours take %d bytes; want the newest within 14 MiB, and no fetch of older ones",
+		if p.store.bytes() > 16<<20 || !kept[len(kept)-1].start().Equal(time.Now()) || p.store.lacks(oldest) {
+			t.Errorf("%d hours take %d bytes; want the newest within 16 MiB, and no fetch of older ones",
 				len(kept), p.store.bytes())
 		}
 	})
@@ -153,9 +162,9 @@ func TestWeekOf200StepsFitsAndMoreDropTheOldest(t *testing.T) {
 // BenchmarkWeek measures the answer for a week of 200 steps.
 func BenchmarkWeek(b *testing.B) {
 	p := openAlone(b)
-	fillWeek(p, 200)
+	fillWeek(p, 200, uuid)
 	for b.Loop() {
-		if _, err := json.Marshal(p.sum(time.Time{}, nil)); err != nil {
+		if _, err := json.Marshal(p.sum(time.Time{}, time.Now(), nil)); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -165,6 +174,129 @@ func BenchmarkWeek(b *testing.B) {
 func BenchmarkCount(b *testing.B) {
 	var c counter
 	for b.Loop() {
-		c.Count(charge, time.Millisecond, false)
+		c.Count(succeeded(charge, time.Millisecond))
+	}
+}
+
+func TestEachMaximumNamesItsMessageForAWeek(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := openAlone(t)
+		count := func(id string, took time.Duration) {
+			p.Count(meter.Run{Name: charge, ID: id, Took: took})
+			p.collect()
+		}
+
+		count("quick", time.Second)
+		count("spike", 30*time.Second)
+		count("later", 2*time.Second)
+		time.Sleep(time.Hour)
+		p.collect()
+		count("next hour", time.Second)
+		time.Sleep(6 * 24 * time.Hour)
+		p.store.save()
+
+		restarted := Open(p.cfg)
+		row := rowOf(restarted.ownReport(), charge)
+		ids := row.Series.SlowestIDs[:3]
+		if row.SlowestID != "spike" || !slices.Equal(ids, []string{"spike", "next hour", ""}) {
+			t.Errorf("the slowest message is %q, and in the first hours %q", row.SlowestID, ids)
+		}
+
+		var m promtext.Metrics
+		p.WriteMetrics(&m)
+		if strings.Contains(m.String(), "spike") {
+			t.Errorf("the metrics name a message:\n%s", m.String())
+		}
+	})
+}
+
+func TestIDsGiveWayBeforeFigures(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := openAlone(t)
+		fillWeek(p, 200, strings.Repeat("x", 200))
+
+		pages, _ := p.store.since(hours, time.Time{})
+		oldest, newest := pages[0], pages[len(pages)-1]
+		if len(p.store.all()) != 169+181 || p.store.bytes() > 16<<20 {
+			t.Errorf("%d pages take %d bytes, want all within 16 MiB", len(p.store.all()), p.store.bytes())
+		}
+		if oldest.idBytes != 0 || newest.idBytes == 0 {
+			t.Errorf("ids take %d bytes in the oldest hour and %d in the newest, want only the newest to have any",
+				oldest.idBytes, newest.idBytes)
+		}
+	})
+}
+
+func TestRemaindersCompleteTheTimeOfAWorkflow(t *testing.T) {
+	p := openAlone(t)
+	p.Count(succeeded(charge, time.Second))
+	p.Count(meter.Run{Name: orders, Took: 10 * time.Second, NoStep: 4 * time.Second, Waited: 5 * time.Second})
+	p.cfg.Running = func(visit meter.Visitor) {
+		visit(meter.Run{Name: orders, Took: 10 * time.Second, Waited: 10 * time.Second})
+	}
+
+	var got []string
+	for _, r := range p.ownReport().Steps {
+		got = append(got, fmt.Sprintf("%s %.2f", r.Kind, r.Share))
+	}
+	if want := []string{"workflow 1.00", "producer 0.05", "waiting 0.75", "no-step 0.20"}; !slices.Equal(got, want) {
+		t.Errorf("the kinds and shares are %q, want %q", got, want)
+	}
+}
+
+func TestAxisHasTheChosenTimeBackToTheFirstStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := openAlone(t)
+		firstStart := time.Now()
+		time.Sleep(30 * time.Minute)
+		p.collect()
+		for range 60 {
+			p.Count(succeeded(orders, time.Second))
+		}
+		p.collect()
+
+		for chosen, want := range map[time.Duration]time.Duration{
+			20 * time.Minute: 20 * time.Minute,
+			24 * time.Hour:   30 * time.Minute,
+		} {
+			report := p.sum(time.Now().Add(-chosen), firstStart, nil)
+			row := rowOf(report, orders)
+			if got := time.Since(report.Since.Time); got != want || row.PerMinute != 60/want.Minutes() {
+				t.Errorf("the last %v have an axis of %v and %v a minute, want %v", chosen, got, row.PerMinute, want)
+			}
+		}
+	})
+}
+
+func TestIdleNamesMakeRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newNetwork(t).start(1, t.TempDir())
+		for round := range 3 {
+			for i := range maxSteps {
+				p.Count(succeeded(meter.OfStep("orders", fmt.Sprint("ship ", round, i), admin.StepProducer), 1))
+			}
+			synctest.Sleep(idleAfter + 3*period)
+		}
+		p.Count(succeeded(charge, time.Second))
+		p.collect()
+
+		pages, _ := p.store.since(hours, time.Time{})
+		runs := map[meter.Name]uint64{}
+		for name, c := range pages[0].cells() {
+			totals, _, _ := new(figures).addCell(c)
+			runs[name] = totals.runs
+		}
+		others := runs[meter.OfStep("orders", otherName, admin.StepService)]
+		if runs[charge] != 1 || len(runs) != maxSteps+1 || others != 2*maxSteps+1 {
+			t.Errorf("the hour has %d rows, %d runs of the new step and %d others", len(runs), runs[charge], others)
+		}
+	})
+}
+
+func TestWorkflowOfTheJarHasNoRow(t *testing.T) {
+	p := openAlone(t)
+	p.Count(meter.Run{Name: meter.OfWorkflow(jarWorkflow), Took: time.Second, NoStep: time.Second})
+	if rows := p.ownReport().Steps; len(rows) > 0 {
+		t.Errorf("the rows are %+v, want none", rows)
 	}
 }

@@ -19,6 +19,12 @@ var (
 	charge = meter.OfStep("orders", "charge", admin.StepProducer)
 )
 
+func succeeded(n meter.Name, took time.Duration) meter.Run { return meter.Run{Name: n, Took: took} }
+
+func failed(n meter.Name, took time.Duration) meter.Run {
+	return meter.Run{Name: n, Took: took, HasFailed: true}
+}
+
 // network connects the profiles of a test. Its methods run inside a bubble of package synctest.
 type network struct {
 	t         *testing.T
@@ -117,7 +123,7 @@ func (m *member) Ask(ctx context.Context, q cachetypes.Question) <-chan cachetyp
 // deliver counts orders that have taken a millisecond each.
 func (m *member) deliver(count int) {
 	for range count {
-		m.Count(orders, time.Millisecond, false)
+		m.Count(succeeded(orders, time.Millisecond))
 	}
 }
 
@@ -140,4 +146,6 @@ func rowOf(p admin.Profile, name meter.Name) admin.ProfileRow {
 }
 
 // ownReport returns all figures that the instance has, without requesting any from its peers.
-func (p *Profile) ownReport() admin.Profile { return p.sum(time.Time{}, []index{p.ownIndex(true)}) }
+func (p *Profile) ownReport() admin.Profile {
+	return p.sum(time.Time{}, time.Now(), []index{p.ownIndex(true)})
+}

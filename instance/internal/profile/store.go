@@ -33,7 +33,14 @@ type store struct {
 // shelf has the pages of one scale.
 type shelf struct {
 	pages []*page // sorted by compareHeaders
-	size  int
+	// size is the memory that the pages take, of which their ids take idBytes.
+	size, idBytes int
+}
+
+// account adds a page to the sizes of the shelf, or subtracts it if sign is -1.
+func (f *shelf) account(p *page, sign int) {
+	f.size += sign * p.size()
+	f.idBytes += sign * p.idBytes
 }
 
 // compareHeaders sorts pages by their start. The versions of a page are equal.
@@ -75,7 +82,8 @@ func (s *store) horizon(of scale) time.Time {
 	byAge := time.Now().Add(-limits.kept - slack).Truncate(limits.width)
 
 	// A shelf that is nearly full may have dropped older pages, and would drop them again.
-	if shelf := &s.shelves[of]; shelf.size > limits.room/8*7 && shelf.pages[0].start().After(byAge) {
+	shelf := &s.shelves[of]
+	if shelf.size-shelf.idBytes > limits.room/8*7 && shelf.pages[0].start().After(byAge) {
 		return shelf.pages[0].start()
 	}
 	return byAge
@@ -98,8 +106,7 @@ func (f *shelf) search(h header) (int, bool) {
 	return slices.BinarySearchFunc(f.pages, h, func(p *page, h header) int { return compareHeaders(p.header, h) })
 }
 
-// add stores a page unless a newer version is there, and drops the pages that are too old or do not fit. It reports
-// whether it has kept the page.
+// add stores a page unless a newer version is there, and then makes room. It reports whether it has kept the page.
 func (s *store) add(p *page) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -109,23 +116,14 @@ func (s *store) add(p *page) bool {
 	case !isKnown:
 		shelf.pages = slices.Insert(shelf.pages, i, p)
 	case shelf.pages[i].Version < p.Version:
-		shelf.size -= shelf.pages[i].size()
+		shelf.account(shelf.pages[i], -1)
 		shelf.pages[i] = p
 	default:
 		return false
 	}
-	shelf.size += p.size()
+	shelf.account(p, 1)
 	s.unsaved[p.ID] = p
-
-	for len(shelf.pages) > 0 {
-		oldest := shelf.pages[0]
-		if shelf.size <= scales[p.Scale].room && !oldest.start().Before(s.horizon(p.Scale)) {
-			break
-		}
-		shelf.pages = slices.Delete(shelf.pages, 0, 1)
-		shelf.size -= oldest.size()
-		s.unsaved[oldest.ID] = nil
-	}
+	s.makeRoom(p.Scale)
 
 	select {
 	case s.changed <- struct{}{}:
@@ -134,21 +132,47 @@ func (s *store) add(p *page) bool {
 	return s.unsaved[p.ID] != nil
 }
 
-// since returns the pages of a scale from the interval with this time on, the oldest first. isWhole says that the store
-// reaches back that far.
-func (s *store) since(of scale, at time.Time) (_ []*page, isWhole bool) {
+// makeRoom drops the pages that are too old. While the others do not fit, it drops the oldest ids, and when none is
+// left the oldest pages. The caller holds s.mu.
+func (s *store) makeRoom(of scale) {
+	for shelf := &s.shelves[of]; len(shelf.pages) > 0; {
+		oldest := shelf.pages[0]
+		isTooOld := oldest.start().Before(s.horizon(of))
+		switch {
+		case !isTooOld && shelf.size <= scales[of].room:
+			return
+		case !isTooOld && shelf.idBytes > 0:
+			i := slices.IndexFunc(shelf.pages, func(p *page) bool { return p.idBytes > 0 })
+			smaller := shelf.pages[i].withoutIDs()
+			shelf.account(shelf.pages[i], -1)
+			shelf.account(smaller, 1)
+			shelf.pages[i] = smaller
+			s.unsaved[smaller.ID] = smaller
+		default:
+			shelf.pages = slices.Delete(shelf.pages, 0, 1)
+			shelf.account(oldest, -1)
+			s.unsaved[oldest.ID] = nil
+		}
+	}
+}
+
+// since returns the pages of a scale from the interval with this time on, the oldest first. It also returns that time,
+// or a later one if the store does not reach back so far.
+func (s *store) since(of scale, at time.Time) ([]*page, time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	horizon := s.horizon(of)
-	isWhole = !at.Before(horizon)
-	if !isWhole {
-		at = horizon
-	}
-
+	at = laterOf(at, s.horizon(of))
 	shelf := &s.shelves[of]
 	first, _ := shelf.search(header{Start: at.Truncate(scales[of].width).Unix()})
-	return slices.Clone(shelf.pages[first:]), isWhole
+	return slices.Clone(shelf.pages[first:]), at
+}
+
+func laterOf(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }
 
 // all returns the pages of all scales.

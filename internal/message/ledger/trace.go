@@ -26,6 +26,16 @@ type timedStep struct {
 	beginCall uint32
 }
 
+// run describes the step for the profile.
+func (s *timedStep) run(r *reservation, took time.Duration, hasFailed bool) meter.Run {
+	return meter.Run{Name: meter.OfStep(r.Workflow, s.name, s.kind), ID: r.ID, Took: took, HasFailed: hasFailed}
+}
+
+// run describes the attempt for the profile.
+func (r *reservation) run(took time.Duration, hasFailed bool) meter.Run {
+	return meter.Run{Name: meter.OfWorkflow(r.Workflow), ID: r.ID, Took: took, HasFailed: hasFailed}
+}
+
 // SetCounter sets who counts the runs and the duplicates. It has to be called before the first session begins.
 func (l *Ledger) SetCounter(c meter.Counter) { l.counter = c }
 
@@ -36,9 +46,9 @@ func (l *Ledger) VisitRunning(visit meter.Visitor) {
 
 	now := time.Now()
 	for _, r := range l.reservations {
-		visit(meter.OfWorkflow(r.Workflow), now.Sub(r.BeganAt))
+		visit(r.run(now.Sub(r.BeganAt), false))
 		for _, s := range r.timed {
-			visit(meter.OfStep(r.Workflow, s.name, s.kind), now.Sub(s.began))
+			visit(s.run(r, now.Sub(s.began), false))
 		}
 	}
 }
@@ -73,9 +83,9 @@ func countedTime(took time.Duration) time.Duration {
 // countAttempt counts an attempt that ends. The steps that are still in progress count as failed.
 func (l *Ledger) countAttempt(r *reservation, took time.Duration) {
 	for _, s := range r.timed {
-		l.counter.Count(meter.OfStep(r.Workflow, s.name, s.kind), 0, true)
+		l.counter.Count(s.run(r, 0, true))
 	}
-	l.counter.Count(meter.OfWorkflow(r.Workflow), countedTime(took), r.Stage() != record.StageDone)
+	l.counter.Count(r.run(countedTime(took), r.Stage() != record.StageDone))
 }
 
 // beginTiming notes the start of a step or an effect. If the trace is full, only an earlier attempt makes room.
@@ -124,7 +134,7 @@ func (l *Ledger) endTiming(r *reservation, key stepKey, outcome call.Outcome, to
 	if outcome == call.Unstored { // The effect itself has succeeded.
 		outcome = call.Completed
 	}
-	l.counter.Count(meter.OfStep(r.Workflow, s.name, s.kind), countedTime(took), outcome != call.Completed)
+	l.counter.Count(s.run(r, countedTime(took), outcome != call.Completed))
 	if i < 0 {
 		return
 	}

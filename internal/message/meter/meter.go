@@ -20,10 +20,31 @@ func OfStep(workflow, step, kind string) Name {
 	return Name{workflow, step, kind}
 }
 
+// Run describes one run of a step, one attempt of a message, or one durable run. A duration is unknown unless it is
+// above 0.
+type Run struct {
+	Name
+	// ID is the id of the message, or the key of the durable run.
+	ID        string
+	Took      time.Duration
+	HasFailed bool
+
+	// NoStep and Waited are the parts of a workflow's time that belong to no step. Waited has the sleeps and waits of
+	// a durable run, and NoStep the rest.
+	NoStep, Waited time.Duration
+}
+
+// SetRemainder sets NoStep to the time that is left of Took after the steps and the waits.
+func (r *Run) SetRemainder(inSteps time.Duration) {
+	if r.Took > 0 {
+		r.NoStep = max(time.Nanosecond, r.Took-inSteps-r.Waited)
+	}
+}
+
 // Counter counts the runs of workflows and steps. Its methods are safe for concurrent use, and wait for nothing.
 type Counter interface {
-	// Count adds a run that has ended. Its duration is unknown unless took is above 0.
-	Count(n Name, took time.Duration, hasFailed bool)
+	// Count adds a run that has ended.
+	Count(r Run)
 	// Skip adds a duplicate that was not run.
 	Skip(n Name)
 }
@@ -32,10 +53,21 @@ type Counter interface {
 type Discard struct{}
 
 // Count does nothing.
-func (Discard) Count(Name, time.Duration, bool) {}
+func (Discard) Count(Run) {}
 
 // Skip does nothing.
 func (Discard) Skip(Name) {}
 
-// Visitor receives a run that is in progress, and for how long it has been.
-type Visitor func(n Name, soFar time.Duration)
+// Visitor receives a run that is in progress, with its durations so far.
+type Visitor func(r Run)
+
+// Buckets has the upper bounds of the histograms in the metrics. From a millisecond to a day, no bound is more than 2.5
+// times the one before it, which limits the error of the percentiles that Prometheus computes.
+var Buckets = [...]time.Duration{
+	10 * time.Microsecond, 100 * time.Microsecond, time.Millisecond, 2500 * time.Microsecond, 5 * time.Millisecond,
+	10 * time.Millisecond, 25 * time.Millisecond, 50 * time.Millisecond,
+	100 * time.Millisecond, 250 * time.Millisecond, 500 * time.Millisecond,
+	time.Second, 2500 * time.Millisecond, 5 * time.Second, 10 * time.Second, 25 * time.Second,
+	time.Minute, 150 * time.Second, 5 * time.Minute, 10 * time.Minute, 25 * time.Minute,
+	time.Hour, 150 * time.Minute, 6 * time.Hour, 12 * time.Hour, 24 * time.Hour,
+}

@@ -128,7 +128,7 @@ func (t *term) beginAttempt(r *run, w *worker) *attempt {
 	}
 
 	if r.span.ctx == nil {
-		r.span = t.spans.beginRun(r.queue.name, r.key, firstAttempt(events))
+		r.span = t.spans.beginRun(r.queue.name, r.key, events)
 	}
 
 	task := a.replay(events)

@@ -53,15 +53,21 @@ type span struct {
 
 	counter meter.Counter
 	name    meter.Name
+	key     string // the key of the run
 	// began is when the first attempt of a run began, which may have been in an earlier term.
 	began time.Time
+	// spent is used only in the span of a run.
+	spent spentTime
 }
 
-// beginRun reports the start of the run with this key. first is the result of [firstAttempt].
-func (s *spans) beginRun(workflow, key string, first time.Time) span {
+// beginRun reports the start of the run with this key. The events are its journal so far.
+func (s *spans) beginRun(workflow, key string, events []Event) span {
 	sp := s.begin(context.Background(), RunSpan, workflow, key)
 	sp.name = meter.OfWorkflow(workflow)
-	sp.began = cmp.Or(first, sp.began)
+	sp.began = cmp.Or(firstAttempt(events), sp.began)
+	for i := range events {
+		sp.spent.add(&events[i], events[i].At*1000)
+	}
 	return sp
 }
 
@@ -82,7 +88,7 @@ func (s *spans) skip(n flowapi.Run) {
 
 // begin reports the start of a run or a step to the plugins. key is the key of the run.
 func (s *spans) begin(ctx context.Context, kind SpanKind, name, key string) span {
-	sp := span{ctx: ctx, counter: s.counter}
+	sp := span{ctx: ctx, counter: s.counter, key: key}
 	if s.source != nil {
 		sp.ctx, sp.endSpan = s.source(ctx, kind, name, key)
 	}
@@ -103,10 +109,20 @@ func firstAttempt(events []Event) (at time.Time) {
 	return at
 }
 
+// run describes the span for the profile.
+func (s *span) run(now time.Time, hasFailed bool) meter.Run {
+	run := meter.Run{Name: s.name, ID: s.key, Took: now.Sub(s.began), HasFailed: hasFailed}
+	if s.name.Kind == meter.Workflow {
+		run.Waited = s.spent.waitedUntil(now)
+		run.SetRemainder(s.spent.inSteps)
+	}
+	return run
+}
+
 // end reports the end of the span, as a failure unless the text is empty.
 func (s *span) end(failure string) {
 	if s.counter != nil {
-		s.counter.Count(s.name, time.Since(s.began), failure != "")
+		s.counter.Count(s.run(time.Now(), failure != ""))
 	}
 	s.leave(failure)
 }
@@ -124,28 +140,52 @@ func (s *span) leave(failure string) {
 	*s = span{}
 }
 
-// VisitRunning visits the runs and steps that have begun in this term, and have not ended.
+// VisitRunning visits the runs that have not ended, and their steps in progress.
 func (e *Engine) VisitRunning(visit meter.Visitor) {
 	t := e.current()
-	if t == nil {
+	if t == nil || e.cfg.Counter == nil {
 		return
-	}
-
-	now := time.Now()
-	visitIfOpen := func(s *span) {
-		if s.counter != nil {
-			visit(s.name, now.Sub(s.began))
-		}
 	}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
+	now := time.Now()
 	for _, r := range t.runs {
-		visitIfOpen(&r.span)
+		if !r.ended {
+			visit(r.soFar(now))
+		}
 	}
 	for _, a := range t.attempts {
 		for _, s := range a.steps {
-			visitIfOpen(&s.span)
+			if s.span.counter != nil {
+				visit(s.span.run(now, false))
+			}
 		}
 	}
+}
+
+// soFar describes a run that has not ended for the profile.
+func (r *run) soFar(now time.Time) meter.Run {
+	if r.span.counter == nil {
+		// The run has had no attempt in this term, so its journal is unread. If it sleeps, all its time counts as that.
+		run := meter.Run{Name: meter.OfWorkflow(r.queue.name)}
+		if r.heapPlace > 0 {
+			run.Took = now.Sub(time.UnixMilli(r.created))
+			run.Waited = run.Took
+		}
+		return run
+	}
+
+	run := r.span.run(now, false)
+	if a := r.attempt; a != nil { // A step in progress is in no event yet.
+		var longest time.Duration
+		for _, s := range a.steps {
+			if !s.began.IsZero() {
+				longest = max(longest, now.Sub(s.began))
+			}
+		}
+		run.SetRemainder(r.span.spent.inSteps + longest)
+	}
+	return run
 }

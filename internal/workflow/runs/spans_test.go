@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/meter"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -49,4 +50,35 @@ func TestTimeOfARetriedRunBeginsAnew(t *testing.T) {
 	if at := firstAttempt(events).UnixMilli(); at != 3 {
 		t.Errorf("the retried run began at %d, want 3", at)
 	}
+}
+
+func TestWaitingRunsStayOpenUnderANewMaster(t *testing.T) {
+	a, b := pair(t, nil)
+	a.cfg.Counter = meter.Discard{}
+	b.cfg.Counter = meter.Discard{}
+	wantOneSleeper := func(s *side) {
+		t.Helper()
+		var open []meter.Run
+		s.VisitRunning(func(r meter.Run) { open = append(open, r) })
+		if len(open) != 1 || open[0].Name != meter.OfWorkflow("w") || open[0].Waited <= 0 {
+			t.Errorf("the open runs on %s are %+v, want one that sleeps", s.cfg.Instance, open)
+		}
+	}
+
+	a.start("sleeper")
+	a.work(flowapi.Workflow{Name: "w"})
+	task := <-a.tasks
+	a.report(task, flowapi.Report{Op: flowapi.OpSleep, Step: "(sleep)#1", Ms: 3_600_000})
+	a.report(task, flowapi.Report{Op: flowapi.OpSuspend})
+
+	// The commit of another run's step also replicates the sleep.
+	a.start("other")
+	task = <-a.tasks
+	a.step(task, "charge#0", "1")
+	a.finish(task)
+	wantOneSleeper(a)
+
+	b.lead(2, a)
+	<-b.term.Load().allRead
+	wantOneSleeper(b)
 }

@@ -438,6 +438,7 @@ func (t *term) record(r *run, e Event) {
 	}
 	r.rec.add(e)
 	r.dirty = true
+	r.span.spent.add(&e, time.Now().UnixMicro())
 }
 
 // load reads r.rec from the cache if it is not set, and reports whether the run can go on. A run that cannot is removed

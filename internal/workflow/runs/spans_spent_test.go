@@ -1,0 +1,54 @@
+package runs
+
+import (
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/meter"
+)
+
+func TestTimeOfARunIsDividedByItsJournal(t *testing.T) {
+	const began = 1_000_000 // seconds since 1970
+	at := func(kind string, second int64) Event { return Event{Type: kind, At: (began + second) * 1000} }
+	step := func(kind string, from, to int64) Event {
+		e := at(kind, to)
+		e.TookUs = (to - from) * 1_000_000
+		return e
+	}
+
+	for name, c := range map[string]struct {
+		events         []Event
+		noStep, waited time.Duration
+	}{
+		"a sleep between steps": {
+			events: []Event{
+				step(EventCompleted, 1, 3), at(EventSleep, 5), at(EventCompleted, 65), step(EventCompleted, 70, 71),
+			},
+			noStep: 37 * time.Second, waited: 60 * time.Second,
+		},
+		"a pause between tries": {
+			events: []Event{step(EventError, 0, 10), step(EventCompleted, 90, 100)},
+			noStep: 80 * time.Second,
+		},
+		"parallel steps": {
+			events: []Event{step(EventCompleted, 0, 10), step(EventCompleted, 0, 30)},
+			noStep: 70 * time.Second,
+		},
+		"parallel waits, of which one is open": {
+			events: []Event{at(EventSleep, 10), at(EventSleep, 10), at(EventCompleted, 20)},
+			noStep: 10 * time.Second, waited: 90 * time.Second,
+		},
+		"a retry after the end": {
+			events: []Event{at(EventSleep, 10), at(EventRetried, 50), at(EventAttempt, 60)},
+			noStep: 40 * time.Second,
+		},
+	} {
+		spans := newSpans(nil, meter.Discard{})
+		span := spans.beginRun("w", "flow/w/1", append([]Event{at(EventAttempt, 0)}, c.events...))
+
+		got := span.run(time.Unix(began+100, 0), false)
+		if got.NoStep != c.noStep || got.Waited != c.waited || got.ID != "flow/w/1" {
+			t.Errorf("with %s the run is %+v, want %v without a step and %v of waits", name, got, c.noStep, c.waited)
+		}
+	}
+}
