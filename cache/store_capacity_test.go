@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
 )
 
 // The limit has room for 59 entries of 100 kB. Each entry is written with its first size, and then with that one.
@@ -62,40 +60,6 @@ func TestShrinkingFreesNoMoreThanItHasTo(t *testing.T) {
 	}
 	if got := m.sums(); got != before {
 		t.Errorf("the digests are %v, want %v as before", got, before)
-	}
-}
-
-// A running slave frees unused capacity only if it receives a record.
-func TestReclaimedCapacityIsLoggedOnce(t *testing.T) {
-	m := openMaster(t)
-	m.mu.Lock()
-	m.cfg.Format.Strip = func(value []byte, _ func(string) bool) []byte { return value }
-	m.mu.Unlock()
-	m.write(strings.Repeat("v", 400), asInFlight, "o-1")
-	m.write(strings.Repeat("v", 200), asInFlight, "o-1")
-	before := m.countRecords(oplog.OpUpdate)
-
-	for range 2 {
-		m.reclaim(m.defaultTable(), m.defaultTable().peek("o-1"))
-	}
-	if got := m.countRecords(oplog.OpUpdate) - before; got != 1 {
-		t.Errorf("the master has logged %d amendments, want 1", got)
-	}
-}
-
-// The mirror takes a finished message for acknowledged only while its record is older than the operator's note.
-func TestReclaimingLeavesTheRecordOfAFinishedEntry(t *testing.T) {
-	m := openMaster(t)
-	m.mu.Lock()
-	m.cfg.Format.Strip = func(value []byte, _ func(string) bool) []byte { return value }
-	m.mu.Unlock()
-	m.write(strings.Repeat("v", 400), asInFlight, "o-1")
-	m.write(strings.Repeat("v", 200), asFinished, "o-1")
-	want := m.defaultTable().peek("o-1").recordNumber
-
-	m.reclaim(m.defaultTable(), m.defaultTable().peek("o-1"))
-	if got := m.defaultTable().peek("o-1").recordNumber; got != want {
-		t.Errorf("the entry has the record %d, want %d as before", got, want)
 	}
 }
 

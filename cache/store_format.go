@@ -28,8 +28,11 @@ type Format struct {
 	// to apply the ordinary rules for diverged entries.
 	Merge func(current, diverged []byte) (merged []byte, inFlight bool)
 
-	// Strip returns a value without the details that use spare memory, or nil if that kind of value never has any. The
-	// master calls it for the values of the default cache when memory becomes short.
+	// DetailSize returns how many bytes of a value are details that only an operator reads, such as labels. Those have
+	// a share of the memory, and beyond it use only what is spare. DetailSize needs Strip.
+	DetailSize func(value []byte) int
+	// Strip returns a value without its details. The master calls it for the values of the default cache when memory is
+	// short.
 	//
 	// predates reports whether the value was written before the entry with another key. The stripped value gets a new
 	// record number, so this is the last chance to find that out.

@@ -17,6 +17,9 @@ type slots struct {
 	recentlyUsed  []uint32 // slots that applyRecentUses has yet to move to the newest end of the LRU list
 	prefetchSink  uint32   // never read; it keeps the compiler from removing the first loop of applyRecentUses
 
+	// lastStripped is the newest slot of a list that the search for details has passed, or the sentinel of that list.
+	lastStripped uint32
+
 	names nameIndex // It finds the slots of the entries whose keys have the form NAME@HASH.
 }
 
@@ -147,6 +150,9 @@ func (s *slots) linkNewest(list, i uint32) {
 // unlink unlinks slot i from its list.
 func (s *slots) unlink(i uint32) {
 	at := s.at(i)
+	if s.lastStripped == i {
+		s.lastStripped = at.older
+	}
 	s.at(at.newer).older = at.older
 	s.at(at.older).newer = at.newer
 }

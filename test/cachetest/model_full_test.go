@@ -118,10 +118,11 @@ var orderFormat = cache.Format{
 		}
 		return []byte("orders")
 	},
+	DetailSize: func(value []byte) int {
+		_, details, _ := bytes.Cut(value, []byte("+"))
+		return len(details)
+	},
 	Strip: func(value []byte, _ func(string) bool) []byte {
-		if idOfOrder(value) == nil {
-			return nil
-		}
 		stripped, _, _ := bytes.Cut(value, []byte("+"))
 		return stripped
 	},
@@ -264,13 +265,9 @@ func (h *fullHistory) padded(prefix string) []byte {
 	return value
 }
 
-// failedOrder returns a message, which has details if there is spare memory.
+// failedOrder returns a message with details.
 func (h *fullHistory) failedOrder(id string) []byte {
-	value := h.padded(id + ":")
-	if h.master.amender.BorrowMemory() {
-		value = append(value, h.padded("+")...)
-	}
-	return value
+	return append(h.padded(id+":"), h.padded("+")...)
 }
 
 func (h *fullHistory) write(key string, value []byte, inFlight bool) {

@@ -23,8 +23,9 @@ type Amender interface {
 	// Amend replaces the value of a message, and does not wait for slaves. The value may be only slightly larger,
 	// because no limit is checked. If Amend returns false, it has written nothing, and the caller can write as usual.
 	Amend(id string, value []byte) bool
-	// BorrowMemory reports whether the next write may use spare memory, which the master reclaims when it needs it.
-	BorrowMemory() bool
+	// MayStoreDetails reports whether the next write may have details. That is false only if they have used up their
+	// share in a cache from which the master cannot remove them.
+	MayStoreDetails() bool
 	// CountsAsMessage reports whether the entry with this key is a message, or is or was in flight.
 	CountsAsMessage(key string) bool
 }

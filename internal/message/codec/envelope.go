@@ -117,6 +117,15 @@ func (m *Envelope) HasSucceededAtOnce() bool {
 	return m.State == Done && !hasHistory && m.journalFlags()&flagOpen == 0
 }
 
+// DetailSize returns the number of bytes in the story and the trace, which only an operator reads.
+func (m *Envelope) DetailSize() int { return len(m.story) + len(m.trace) }
+
+// DropDetails drops the story and the trace.
+func (m *Envelope) DropDetails() {
+	m.DropStory()
+	m.DropTrace()
+}
+
 // journalFlags returns the number with which the journal begins, or 0 if there is none.
 func (m *Envelope) journalFlags() uint64 {
 	flags, _ := binary.Uvarint(m.journal)

@@ -76,6 +76,14 @@ func MayNeedOperator(b []byte) bool {
 	return ok && (hasNote || hasFailed)
 }
 
+// DetailSize is like [Envelope.DetailSize] for a value. It returns 0 if that is no message.
+func DetailSize(b []byte) int {
+	if m, ok := skim(b); ok {
+		return m.DetailSize()
+	}
+	return 0
+}
+
 // Outline returns the outline of the message in flight in a value. That has the stage, the numbers, the times and the
 // story, but no texts and no lists. The result has record.StageNew for any other value.
 func Outline(b []byte) record.Record {

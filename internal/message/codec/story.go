@@ -19,7 +19,7 @@ import (
 //	             plus 8 for a step, 16 if repeated
 //	    name, id, error: texts
 //	producers    like acts
-//	flags        number, left out if it is 0: 1 the story was dropped before, 2 it uses spare memory
+//	flags        number, which may be missing: 1 the story was dropped before, 2 the store may drop it
 //
 // An empty value stands for a story that was dropped. Readers skip further bytes and flags, because later versions may
 // add some.
@@ -35,9 +35,6 @@ const (
 var actOutcomes = [actOutcomeMask + 1]record.Outcome{
 	"", record.Failed, record.Completed, record.Permanent, record.Skipped,
 }
-
-// EncodeStory returns a story in the form of record.Record.EncodedStory.
-func EncodeStory(s *record.Story) []byte { return encodeStory(s, 0) }
 
 // StoryOf returns the history of a message's attempts.
 func StoryOf(r *record.Record) record.Story { return r.CompleteStory(parseStory(r.EncodedStory)) }
@@ -55,7 +52,8 @@ func (m *Envelope) DropStory() {
 	}
 }
 
-func encodeStory(s *record.Story, flags uint64) []byte {
+// EncodeStory returns a story in the form of record.Record.EncodedStory.
+func EncodeStory(s *record.Story) []byte {
 	b := binary.AppendUvarint(make([]byte, 0, 128), uint64(len(s.Attempts)))
 	for _, a := range s.Attempts {
 		for _, n := range []int64{int64(a.Number), a.Began, a.Ended, int64(a.Omitted)} {
@@ -65,11 +63,8 @@ func encodeStory(s *record.Story, flags uint64) []byte {
 	}
 	b = appendActs(b, s.Producers)
 
-	flags |= flagIf(s.Dropped, storyDropped)
-	if flags != 0 {
-		b = binary.AppendUvarint(b, flags)
-	}
-	return b
+	// UPGRADE(0.15.0): A master of that release frees the memory of a story only if it has the flag storySpare.
+	return binary.AppendUvarint(b, flagIf(s.Dropped, storyDropped)|storySpare)
 }
 
 func appendActs(b []byte, acts []record.Act) []byte {
@@ -84,14 +79,9 @@ func appendActs(b []byte, acts []record.Act) []byte {
 
 // parseStory decodes Record.EncodedStory. A damaged value counts as empty, because it must not keep its message from
 // running.
-func parseStory(b []byte) record.Story {
-	s, _ := parseStoryWithFlags(b)
-	return s
-}
-
-func parseStoryWithFlags(b []byte) (s record.Story, flags uint64) {
+func parseStory(b []byte) (s record.Story) {
 	if len(b) == 0 {
-		return record.Story{Dropped: b != nil}, 0
+		return record.Story{Dropped: b != nil}
 	}
 
 	r := reader{rest: b}
@@ -109,14 +99,13 @@ func parseStoryWithFlags(b []byte) (s record.Story, flags uint64) {
 	s.Producers = r.acts()
 
 	if len(r.rest) > 0 {
-		flags = r.number()
-		s.Dropped = flags&storyDropped != 0
+		s.Dropped = r.number()&storyDropped != 0
 	}
 
 	if r.damaged {
-		return record.Story{}, 0
+		return record.Story{}
 	}
-	return s, flags
+	return s
 }
 
 func (r *reader) acts() (all []record.Act) {
@@ -140,41 +129,4 @@ func (r *reader) acts() (all []record.Act) {
 func SetError(act *record.Act, text string) {
 	act.Error = text
 	act.Cancelled = strings.HasSuffix(text, context.Canceled.Error())
-}
-
-// SpareStory marks an encoded story as one that uses spare memory, which the store may reclaim at any time. Unless
-// whole is true, it keeps only the last attempt, and the last one in which an effect or a step has failed. If there is
-// no such failure, it returns nil.
-func SpareStory(encoded []byte, whole bool) []byte {
-	s := parseStory(encoded)
-	var lastFailed uint32
-	for _, a := range s.Attempts {
-		if slices.ContainsFunc(a.Acts, hasOwnError) {
-			lastFailed = a.Number
-		}
-	}
-	if lastFailed == 0 {
-		return nil
-	}
-
-	if !whole {
-		count := len(s.Attempts)
-		last := s.Last().Number
-		isDispensable := func(a record.Attempt) bool { return a.Number != lastFailed && a.Number != last }
-		s.Attempts = slices.DeleteFunc(s.Attempts, isDispensable)
-		s.Dropped = s.Dropped || len(s.Attempts) < count
-	}
-	return encodeStory(&s, storySpare)
-}
-
-// IsSpareStory reports whether an encoded story is a result of [SpareStory].
-func IsSpareStory(encoded []byte) bool {
-	_, flags := parseStoryWithFlags(encoded)
-	return flags&storySpare != 0
-}
-
-// hasOwnError reports whether an act has an error that only the story keeps. The journal has the permanent errors of
-// effects.
-func hasOwnError(a record.Act) bool {
-	return a.Error != "" && (a.IsStep || a.Outcome != record.Permanent)
 }

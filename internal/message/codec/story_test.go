@@ -3,36 +3,10 @@ package codec
 import (
 	"bytes"
 	"reflect"
-	"slices"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
-
-func TestSpareStoryKeepsTheLastFailure(t *testing.T) {
-	failed := []record.Act{{Name: "ship", Outcome: record.Failed, Error: "closed"}}
-	s := record.Story{Attempts: []record.Attempt{
-		{Number: 1, Acts: failed}, {Number: 2, Acts: failed}, {Number: 3}, {Number: 4},
-	}}
-
-	for whole, want := range map[bool][]uint32{true: {1, 2, 3, 4}, false: {2, 4}} {
-		encoded := SpareStory(EncodeStory(&s), whole)
-		kept := parseStory(encoded)
-
-		var got []uint32
-		for _, a := range kept.Attempts {
-			got = append(got, a.Number)
-		}
-		if !slices.Equal(got, want) || kept.Dropped == whole || !IsSpareStory(encoded) {
-			t.Errorf("with whole = %t the story is %+v, want a spare one with the attempts %v", whole, kept, want)
-		}
-	}
-
-	failed[0].Outcome = record.Permanent
-	if got := SpareStory(EncodeStory(&s), true); got != nil {
-		t.Errorf("a story with only permanent errors gives %q, want nil", got)
-	}
-}
 
 const storyBytes = "\x01\x02\x03\x04\x05\x01a\x02no\x01\x11\x04ship\x017\x01x\x01\x0a\x01p\x00\x00"
 
@@ -44,7 +18,7 @@ func TestStoryBytes(t *testing.T) {
 		},
 		Producers: []record.Act{{Name: "p", Outcome: record.Completed, IsStep: true}},
 	}
-	if got := EncodeStory(&want); string(got) != storyBytes {
+	if got := EncodeStory(&want); string(got) != storyBytes+"\x02" {
 		t.Errorf("the bytes are %q", got)
 	}
 	if got := parseStory([]byte(storyBytes + "later")); !reflect.DeepEqual(got, want) {

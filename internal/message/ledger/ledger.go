@@ -285,6 +285,9 @@ func (l *Ledger) save(r *reservation) error {
 	r.unsaved = false
 	l.countAsWritten(r)
 	r.saveErr = l.store.Save(r.current())
+	if r.saveErr == nil {
+		r.unsavedEffect = ""
+	}
 	return r.saveErr
 }
 

@@ -22,6 +22,8 @@ type reservation struct {
 	onInterrupt func(why error)
 	unsaved     bool  // whether the record has changed since it was saved
 	saveErr     error // why the last save has failed
+	// unsavedEffect names the first effect with a final outcome that the store lacks, or is empty.
+	unsavedEffect string
 
 	index       map[effectName]int // the position of each effect in Record.Effects; nil while there are few
 	running     []record.Effect    // the effects in progress, as they were before they began

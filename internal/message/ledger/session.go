@@ -59,6 +59,9 @@ func (s *Session) Close() {
 	l.saveAll()
 	for number, r := range s.open {
 		if l.reservations[r.Key] == r {
+			if r.unsavedEffect != "" {
+				_, _ = l.endWithoutRoom(r, l.save(r)) // Nobody is left to receive the answer.
+			}
 			l.countAttempt(r, notTimed)
 		}
 		s.release(number)
@@ -285,6 +288,9 @@ func (l *Ledger) noteEffectEnd(r *reservation, c *call.EffectEnd) error {
 	r.noteIncompleteEffect(c)
 	if c.Outcome == call.Unstored {
 		r.giveUpForResult(c.Error)
+	}
+	if c.Outcome != call.Failed && c.Outcome != call.Withdrawn {
+		r.unsavedEffect = cmp.Or(r.unsavedEffect, c.Name)
 	}
 
 	return l.saveOrShare(r)

@@ -76,7 +76,9 @@ func (s *Session) end(r *reservation, c *call.End) (Answer, error) {
 	r.Loose = r.looseAtEnd(c)
 
 	if err := l.save(r); err != nil {
-		return Answer{}, err
+		a, err = l.endWithoutRoom(r, err)
+		c.Error = cmp.Or(a.Error, c.Error)
+		return a, err
 	}
 
 	l.index.update(&r.Record, 0)

@@ -62,6 +62,9 @@ type Record struct {
 	// KeepsAge asks the store to leave the age and the expiry of the record as they are in the next write, which
 	// changes only its journal. If the store cannot do that, Tidied applies.
 	KeepsAge bool
+	// Overdraws asks the store to accept the next write even if its memory is full. The record is in flight, and has
+	// grown only slightly.
+	Overdraws bool
 
 	// The store sets the fields below when it loads a record.
 	DoneBy   []string      // the other workflows that have completed a message with this id

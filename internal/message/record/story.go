@@ -16,8 +16,8 @@ const (
 )
 
 // Story is the history of a message's attempts. It is for operators, and only the order of retried files depends on it.
-// The store drops a story unless memory is ample. So a fact that only operators need belongs here, where it takes no
-// memory from more important data.
+// The store drops old stories when memory is short. So a fact that only operators need belongs here, where it takes
+// only a small share of the memory.
 type Story struct {
 	// Attempts has the attempts that are known, the oldest first. Their numbers show which are missing.
 	Attempts []Attempt

@@ -14,8 +14,8 @@ const (
 	MaxLabelText = 100 // bytes of a label's name, and of its value
 )
 
-// Trace has the labels of a message, and the times of its steps. It is only for operators, so the store keeps it in
-// spare memory, which it reclaims before it evicts anything.
+// Trace has the labels of a message, and the times of its steps. It is only for operators, so the store drops old
+// traces when memory is short.
 type Trace struct {
 	Labels []Label
 	// LabelsDropped says that the store has dropped labels of this message, so that a search may miss it.

@@ -1,0 +1,90 @@
+package cache
+
+// This file decides who has which share of the memory for entries, and what is evicted first. docs/cache.md shows the
+// same in one table.
+
+// Each share is the memory for entries divided by one of these numbers.
+const (
+	// growthShareDivisor gives the share that new work leaves free, so that the entries in flight can grow.
+	growthShareDivisor = 16
+	// detailShareDivisor gives the share that the details of messages keep when memory is short.
+	detailShareDivisor = 20
+	// divergedShareDivisor gives the share that finished diverged entries keep when memory is short, as far as the
+	// user's own entries leave it unused.
+	divergedShareDivisor = 4
+)
+
+// softMemoryLimit returns the limit beyond which details, diverged entries and the archive have to keep to their
+// shares. The archive has to fit into every copy, even into that of an instance that never becomes master.
+func (c *master) softMemoryLimit() int64 {
+	if c.local.archive != nil {
+		return c.smallestMemoryLimit
+	}
+	return c.sharedMemoryLimit
+}
+
+// spareDetails returns the memory that the details of messages take beyond their share.
+func (c *master) spareDetails(all memoryTotals) int64 {
+	return max(0, all.details-c.softMemoryLimit()/detailShareDivisor)
+}
+
+// freeMemory takes one step towards the limits on memory. Its cases are the order of eviction. It returns false if the
+// limits are met, or if nothing is left to evict.
+func (c *master) freeMemory() bool {
+	all := c.local.totals()
+	messages := c.local.tableNamed(DefaultName)
+	isOverLimit := all.memory > all.raisedLimit(c.sharedMemoryLimit)
+
+	if !c.writable { // A slave evicts only from the caches that are partly replicated.
+		return isOverLimit && c.evictFromFullest(c.local.fullestTable(false))
+	}
+
+	isShort := all.memory > all.raisedLimit(c.softMemoryLimit())
+	hasMessages := messages != nil
+	switch {
+	case isShort && hasMessages && c.spareDetails(all) > 0 && c.stripNext(messages):
+		return true
+	case isShort && all.finishedDiverged > c.divergedShare(all) && c.evictDiverged():
+		return true
+	case isShort && hasMessages && c.owesMemoryToDetails(messages, all):
+		c.evict(messages, messages.messageToEvict())
+		return true
+	case c.evictSegment():
+		return true
+	case !isOverLimit:
+		return false
+	case all.finishedMessages > 0: // These are the messages beside maps, which go before the entries of the maps.
+		c.evict(messages, messages.messageToEvict())
+		return true
+	}
+
+	// The shares of details and diverged entries end when only the entries of maps are left to evict.
+	fullest := c.local.fullestTable(true)
+	if fullest != nil && !fullest.isMap() {
+		return c.evictFromFullest(fullest)
+	}
+	return (hasMessages && c.stripNext(messages)) || c.evictDiverged() || c.evictFromFullest(fullest)
+}
+
+// divergedShare returns how much memory the finished diverged entries keep when memory is short. Together with the
+// user's own entries they leave the share of the messages free.
+func (c *master) divergedShare(all memoryTotals) int64 {
+	limit := c.sharedMemoryLimit
+	return max(0, min(limit/divergedShareDivisor, withoutMessageShare(limit)-all.userEntries))
+}
+
+// owesMemoryToDetails reports whether the finished messages of t have yet to give up their part of the details' share.
+// If their number limits them, they are smaller than the archive, which would otherwise pay for all of that share.
+func (c *master) owesMemoryToDetails(t *table, all memoryTotals) bool {
+	limit := int64(t.messageLimit())
+	owed := limit * (all.details - c.spareDetails(all)) / c.softMemoryLimit()
+	return owed > 0 && int64(t.messages.finishedCount) > limit-owed
+}
+
+// evictFromFullest evicts the next entry of the table that fullestTable has returned. It returns false if t is nil.
+func (c *master) evictFromFullest(t *table) bool {
+	if t != nil {
+		c.evict(t, t.victimForMemory())
+	}
+	return t != nil
+}
