@@ -75,7 +75,8 @@ func TestProfileOutlivesItsMasterAndARestart(t *testing.T) {
 
 	stopA()
 	expect(t, "the orders on b", done)
-	const both = "workflow: 31 runs, 1 failed, 20 skipped; producer: 30 runs, 0 failed, 1 skipped"
+	const both = "workflow: 31 runs, 1 failed, 20 skipped; producer: 30 runs, 0 failed, 1 skipped; " +
+		"no-step: 31 runs, 0 failed, 0 skipped"
 	wantProfile(b, both)
 
 	stopB()

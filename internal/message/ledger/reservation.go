@@ -65,6 +65,8 @@ type reservation struct {
 	// timed has the steps and effects in progress, and timedCalls counts their starts and ends.
 	timed      []timedStep
 	timedCalls uint32
+	// inSteps is for how long at least one of the steps that have ended was running.
+	inSteps time.Duration
 }
 
 type effectName struct{ name, id string }

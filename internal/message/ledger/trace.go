@@ -24,6 +24,8 @@ type timedStep struct {
 	began      time.Time
 	// beginCall is its record.Timing.BeginCall. The trace lacks it if that was full.
 	beginCall uint32
+	// inStepsBefore is for how long other steps of the attempt had run when it began.
+	inStepsBefore time.Duration
 }
 
 // run describes the step for the profile.
@@ -33,7 +35,18 @@ func (s *timedStep) run(r *reservation, took time.Duration, hasFailed bool) mete
 
 // run describes the attempt for the profile.
 func (r *reservation) run(took time.Duration, hasFailed bool) meter.Run {
-	return meter.Run{Name: meter.OfWorkflow(r.Workflow), ID: r.ID, Took: took, HasFailed: hasFailed}
+	run := meter.Run{Name: meter.OfWorkflow(r.Workflow), ID: r.ID, Took: took, HasFailed: hasFailed}
+	run.SetRemainder(r.inStepsSoFar())
+	return run
+}
+
+// inStepsSoFar is like r.inSteps, but includes the steps in progress.
+func (r *reservation) inStepsSoFar() time.Duration {
+	if len(r.timed) == 0 {
+		return r.inSteps
+	}
+	oldest := &r.timed[0]
+	return max(r.inSteps, oldest.inStepsBefore+time.Since(oldest.began))
 }
 
 // SetCounter sets who counts the runs and the duplicates. It has to be called before the first session begins.
@@ -90,9 +103,15 @@ func (l *Ledger) countAttempt(r *reservation, took time.Duration) {
 
 // beginTiming notes the start of a step or an effect. If the trace is full, only an earlier attempt makes room.
 func (r *reservation) beginTiming(key stepKey, name, kind string) {
+	// Only the start of an effect is reported at once. Any other step counts as if it began when the last one ended.
+	inStepsBefore := r.inSteps
+	if key.effect.name != "" {
+		inStepsBefore = r.inStepsSoFar()
+	}
+
 	r.timedCalls++
 	now := time.Now()
-	r.timed = append(r.timed, timedStep{key, name, kind, now, r.timedCalls})
+	r.timed = append(r.timed, timedStep{key, name, kind, now, r.timedCalls, inStepsBefore})
 
 	all := r.Trace.Timings
 	switch {
@@ -134,6 +153,7 @@ func (l *Ledger) endTiming(r *reservation, key stepKey, outcome call.Outcome, to
 	if outcome == call.Unstored { // The effect itself has succeeded.
 		outcome = call.Completed
 	}
+	r.inSteps = max(r.inSteps, s.inStepsBefore+countedTime(took))
 	l.counter.Count(s.run(r, countedTime(took), outcome != call.Completed))
 	if i < 0 {
 		return
