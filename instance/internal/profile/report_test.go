@@ -300,3 +300,15 @@ func TestWorkflowOfTheJarHasNoRow(t *testing.T) {
 		t.Errorf("the rows are %+v, want none", rows)
 	}
 }
+
+func TestCountingAllocatesNothing(t *testing.T) {
+	var c counter
+	run := meter.Run{Name: orders, ID: uuid, Took: time.Second, NoStep: time.Millisecond, Waited: time.Millisecond}
+	count := func() {
+		run.Took++ // Each run is the slowest so far.
+		c.Count(run)
+	}
+	if allocations := testing.AllocsPerRun(100, count); allocations > 0 {
+		t.Errorf("counting a run allocates %v times", allocations)
+	}
+}
