@@ -78,6 +78,7 @@ func TestClusterWith100000Messages(t *testing.T) {
 	p.checkLabels()
 	p.checkBars(master.Name, successor.Name)
 	p.checkProfileAcrossMasters(master.Name, successor.Name)
+	p.checkTwoClicksFromTheSpike(t, c.Socket(successor.Name))
 
 	// Instances that stop gracefully are no longer peers.
 	p.write("token", "")

@@ -104,9 +104,8 @@ func TestMessages(t *testing.T) {
 	p.see("steps", "attempt 2")
 	c.Do("messages", "cancel", id, "--instance", "a")
 	master.see("message-state", "cancelled")
-	if got := master.eval("at('message-answer').textContent"); got != "" {
-		t.Errorf("the page of a run that has ended still says %q", got)
-	}
+	master.see("message-answer", "It was retried at ")
+	master.expect("at('message-answer').textContent.includes('goes on')", "false")
 	// A cancelled run accepts only the kind of cancel that spares compensations.
 	master.confirm("cancel")
 	master.see("message-answer", "It is cancelled.")

@@ -91,6 +91,9 @@ func TestMovingBetweenMessages(t *testing.T) {
 	d.checkFocus()
 	d.checkKeyboard()
 	d.checkPageOfARun()
+	d.checkRetryThatFailsAgain()
+	d.checkFocusOfARowThatLeaves()
+	d.checkProblemInAnotherZone()
 	isRefusedDrain := func(fault string) bool { return strings.HasSuffix(fault, "/v1/drain") }
 	if got := slices.DeleteFunc(d.faults(url(t, a)), isRefusedDrain); len(got) > 0 {
 		t.Errorf("the page has the faults %q, want none", got)

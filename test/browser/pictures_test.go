@@ -67,6 +67,8 @@ func exampleRow(step string, usualUs, slowerUs int64) admin.ProfileRow {
 		s.Duplicates = append(s.Duplicates, duplicates)
 		s.P50Us = append(s.P50Us, p50)
 		s.P99Us = append(s.P99Us, int64(float64(p50)*(1.8+math.Cos(float64(i*i*i))/6)))
+		s.MaxUs = append(s.MaxUs, s.P99Us[i]*5/4)
+		s.SlowestIDs = append(s.SlowestIDs, fmt.Sprint("o-", 1200*i+7))
 
 		row.Runs += runs
 		row.Failures += failures
@@ -77,21 +79,29 @@ func exampleRow(step string, usualUs, slowerUs int64) admin.ProfileRow {
 	row.PerMinute = float64(row.Runs) / minutes
 	row.P50Us = &s.P50Us[0]
 	row.P99Us = new(slices.Max(s.P99Us))
-	row.MaxUs = new(*row.P99Us * 2)
+	row.MaxUs = new(slices.Max(s.MaxUs))
+	row.SlowestID = s.SlowestIDs[slices.Index(s.MaxUs, *row.MaxUs)]
 	return row
 }
 
-// checkPictures lets the page draw exampleProfile, and measures the pictures.
-func (p *page) checkPictures() {
-	example, err := json.Marshal(exampleProfile())
+// useProfile makes the page draw a profile that the test has made up.
+func (p *page) useProfile(made admin.Profile) {
+	text, err := json.Marshal(made)
 	if err != nil {
 		p.c.t.Fatal(err)
 	}
 	p.eval(`{
-		const realAsk = ask;
-		window.ask = async (path, options) => path.startsWith("v1/profile") ? ` + string(example) + ` :
+		window.realAsk ||= ask;
+		window.ask = async (path, options) => path.startsWith("v1/profile") ? ` + string(text) + ` :
 			realAsk(path, options);
+		nextProfile = 0;
+		lookAtProfile();
 	}`)
+}
+
+// checkPictures lets the page draw exampleProfile, and measures the pictures.
+func (p *page) checkPictures() {
+	p.useProfile(exampleProfile())
 	p.size(1280, "light")
 	p.show("profile")
 	p.see("masters", "aba")
@@ -108,32 +118,32 @@ func (p *page) checkPictures() {
 	p.expect("minuteOf(document.querySelector('#crossings .outage'))", "60")
 	p.expect("minuteOf(at('failures-path')) + ' ' + minuteOf(at('p50-path'))", "60 0")
 
-	// The peak of 2,000 messages is the top of the scale, and 100 failures have a twentieth of that height.
+	// The peak of 2,000 attempts is the top of the scale, and 100 failures have a twentieth of that height.
 	p.expect("at('rate-scale').innerText", "2,000\n1,000\n0")
 	p.expect("at('runs-path').getBBox().height + ' ' + at('failures-path').getBBox().height", "100 5")
 
 	// The median of ship goes from 80 ms to 160 ms.
-	p.expect("at('time-scale').innerText", "400 ms\n200 ms\n0")
-	p.expect("(box => [box.y, box.height].map(Math.round).join())(at('p50-path').getBBox())", "60,21")
+	p.expect("at('time-scale').innerText", "1 s\n100 ms\n10 ms")
+	p.expect("(box => [box.y, box.height].map(Math.round).join())(at('p50-path').getBBox())", "40,16")
 
 	const box = "at('masters').getBoundingClientRect()"
 	p.mouse("mouseMoved", fmt.Sprintf("%s.left + %[1]s.width * %v", box, (crashMinute+0.5)/minutes), box+".top + 60")
-	p.see("interval", "400 messages, 100 failures, 12 skipped duplicates. ship: P50 ")
+	p.see("interval", "400 attempts, 100 failed, 12 skipped. ship: P50 ")
 	p.see("interval", "The master was b. The service was down for 40 s.")
 	p.picture("three hours picked")
 	p.eval("pickTime(Date.parse(profile.since) + 60.5 * 60000), at('pictures').focus()")
 	p.key("ArrowRight")
-	p.see("interval", "2,000 messages, 0 failures.")
+	p.see("interval", "2,000 attempts. ")
 
 	p.eval("at('profile').rows[2].querySelector('a').click()")
 	p.see("interval", "charge: P50 4")
 	p.expect("at('profile-step').selectedOptions[0].text + ', ' + at('time-scale').firstChild.textContent",
-		"orders: charge, 100 ms")
+		"orders: charge, 1 s")
 	p.fits()
 
 	// In the first minute, the picture has the rate of the table.
 	p.expect(`{
-		const series = { runs: [3], failures: [0], duplicates: [0], p50Us: [1], p99Us: [1] };
+		const series = { runs: [3], failures: [0], duplicates: [0], p50Us: [1], p99Us: [1], maxUs: [1] };
 		const row = { ...profile.steps[0], runs: 3, perMinute: 3, series };
 		profile = { ...profile, until: new Date(Date.parse(profile.since) + 12000).toISOString(), steps: [row] };
 		drawProfile();

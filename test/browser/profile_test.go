@@ -60,6 +60,8 @@ func TestSlaveShowsTheSlowStepOnTopAndNamesAsText(t *testing.T) {
 	p.picture("profile")
 
 	p.checkPictures()
+	p.checkAxes()
+	p.checkLongProfiles()
 	if got := p.faults(url(t, b)); len(got) > 0 {
 		t.Errorf("the page: %q", got)
 	}

@@ -552,6 +552,7 @@ var otherOperations = []operation{
 	asset("/messages.js", "The dashboard's search"),
 	asset("/message.js", "The dashboard's page of one message"),
 	asset("/trace.js", "The dashboard's chart of one message"),
+	asset("/slowest.js", "The dashboard's links from figures to messages"),
 	asset("/profile.js", "The dashboard's view of the profile"),
 	{path: "/replica", methods: probes,
 		summary: "This route is an alias of `/slave`",

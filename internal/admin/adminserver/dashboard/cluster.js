@@ -28,6 +28,7 @@ function show(status) {
   text("role", roleOf(me));
   text("master", says + ((master || successor) && down ? ", service down" : ""), "pill " + (master && !down ? "good" : "bad"));
   text("version", "interlok-ha " + (me.version || ""));
+  at("orders-box").hidden = at("message-controls").hidden = !!status.readOnly;
   at("problems-locked").hidden = !status.redacted;
   at("unheard").hidden = !status.warningsUnknown;
   text("unheard", status.warningsUnknown ? "The master's warnings about messages are missing here: " + status.warningsUnknown + "." : "");
@@ -45,7 +46,7 @@ const stateLink = (state) => linkTo("list " + state, addressOf("messages", { sta
 
 // remedyOf returns one item in the list of a finding's remedies.
 function remedyOf(remedy) {
-  const item = make("li", "", remedy.text);
+  const item = make("li", "", inOwnZone(remedy.text));
   if (remedy.risk) item.append(" ", make("span", "bad", "Risk: " + remedy.risk));
   if (remedy.command) item.append(make("p", "quiet", "Run on " + remedy.on + ":"), make("code", "", remedy.command));
   return item;
@@ -58,8 +59,8 @@ function findingOf(finding) {
     link.state ? stateLink(link.state) : messageLink(visible(link.id), link.id, "", link.workflow));
 
   return make("div", "finding",
-    make("p", "", ...code, make("b", "", finding.summary || finding.text)),
-    make("p", "", finding.detail || ""),
+    make("p", "", ...code, make("b", "", inOwnZone(finding.summary || finding.text))),
+    make("p", "", inOwnZone(finding.detail || "")),
     make("ul", "", ...(finding.remedies || []).map(remedyOf)),
     make("p", "", ...joined(links, " · ")));
 }
@@ -291,6 +292,7 @@ function copiesNote({ copy, slavesUnknown, slavesAgeMs = 0 }) {
 
 async function lookAtCache() {
   if (!known?.cache) return;
+  if (known.readOnly) return drawCacheOfStatus("");
   try {
     const stats = await ask("v1/cache");
     draw("caches", ...facts([
@@ -299,16 +301,21 @@ async function lookAtCache() {
       ...copiesOf(stats).map((copy) => ["Copy on " + copy.name, lagOf(copy)]),
     ]));
     draw("cache-note", ...copiesNote(stats));
+    at("cache-box").hidden = false;
   } catch (failed) {
-    // A visitor without the token sees only what the status says.
-    const { cache, instance } = known;
-    draw("caches", ...facts([
-      [cache.name, entriesOf(cache)],
-      ["Copy on " + instance.name, cache.copy && lagOf(cache.copy)],
-      ...(cache.copy ? [] : cache.inSync).map((name) => ["Copy on " + name, make("span", "good", "in sync")]),
-    ]));
-    text("cache-note", "The limits are not shown: " + explain(failed));
+    drawCacheOfStatus("The limits are not shown: " + explain(failed));
   }
+}
+
+// drawCacheOfStatus shows what the status says about the cache, for a visitor without the API token.
+function drawCacheOfStatus(note) {
+  const { cache, instance } = known;
+  draw("caches", ...facts([
+    [cache.name, entriesOf(cache)],
+    ["Copy on " + instance.name, cache.copy && lagOf(cache.copy)],
+    ...(cache.copy ? [] : cache.inSync).map((name) => ["Copy on " + name, make("span", "good", "in sync")]),
+  ]));
+  text("cache-note", note);
   at("cache-box").hidden = false;
 }
 

@@ -13,8 +13,10 @@ const views = {
 const lookAtView = () => Promise.all(views[address().view].looks.map((look) => look()));
 
 // drawToken says whether the instance has accepted the token with which a status was requested.
-function drawToken({ redacted }) {
-  if (!redacted) {
+function drawToken({ redacted, readOnly }) {
+  if (readOnly) {
+    text("token-note", "This token only reads, and shows no inputs or results.", "good");
+  } else if (!redacted) {
     text("token-note", "The token is accepted, and lasts as long as this tab.", "good");
   } else if (hasNoToken) {
     text("token-note", "This instance has no token. To see more, set failover.admin.token.file.", "quiet");

@@ -57,15 +57,17 @@ function drawEffects(m) {
 }
 
 let shown = null; // the message on the page
-let answered = null; // the state that the answer to a button describes, and since when
+let answered = null; // the state that the answer to a button describes, since when, and its words for later
 const canRetry = (m) => m.run ? !["running", "done"].includes(m.state) :
   m.delivered && ["failed", "given-up", "cancelled"].includes(m.state);
 
 function showMessage(m) {
   shown = m;
-  if (answered && m.state !== answered.state && new Date(m.updated) >= answered.since) {
-    if (!at("message-answer").querySelector(".bad")) text("message-answer", "");
-    answered = null;
+  const hasMovedOn = answered && m.state !== answered.state && new Date(m.updated) >= answered.since;
+  if (hasMovedOn && !at("message-answer").querySelector(".bad")) {
+    const hasFailed = ["failed", "given-up"].includes(m.state);
+    text("message-answer", answered.later + (hasFailed ? ", and has failed since then." : "."));
+    answered.state = null; // From now on the answer follows the state.
   }
   setHidden("retry", !canRetry(m), "message-controls");
   setHidden("cancel", !m.inFlight && !m.dropped, "message-controls");
@@ -77,7 +79,8 @@ function showMessage(m) {
   const first = m.run ? m.started : m.story?.[0].time, started = first || m.started;
   draw("message-facts", ...facts([
     ["Workflow", visible(m.workflow)],
-    ["Phase", m.phase],
+    ["Phase", m.maybeRunning ? "possibly running" : m.phase],
+    [m.run ? "Took" : "Longest attempt", stepTime(m.tookUs ?? null)],
     ["Deadline", openWaits(m).map((e) => `${e.until ? clock(e.until) : "none"} (${visible(e.label)})`).join(", ")],
     ["Labels", labelsOf(m)],
     ["Order key", visible(m.orderKey || "")],
@@ -90,7 +93,7 @@ function showMessage(m) {
     ["Failed in", visible(m.failedStep || "")],
     ["Error", errorOf(m) && make("span", "long", visible(errorOf(m), "\n\t"))],
     ["Trouble", !m.findings && m.unfinished && "It " + m.unfinished + "."],
-    ["Now", visible(m.now || "")],
+    ["Now", visible(inOwnZone(m.now || ""))],
   ]));
   drawFindings("troubles", m.findings || []);
   drawTrace(m);
@@ -144,7 +147,7 @@ const cancelOutcome = (m) => m.run && m.inFlight ?
 
 // With once, a repeated cancel does not cut off compensations.
 const changeBody = () => ({ id: shown.key, idEncoding: shown.idEncoding, workflow: shown.workflow, once: true });
-for (const [id, outcome] of [["retry", retryOutcome], ["cancel", cancelOutcome]]) {
+for (const [id, outcome, past] of [["retry", retryOutcome, "retried"], ["cancel", cancelOutcome, "cancelled"]]) {
   const label = at(id).textContent;
   order(id, {
     path: "v1/messages/" + id,
@@ -153,7 +156,8 @@ for (const [id, outcome] of [["retry", retryOutcome], ["cancel", cancelOutcome]]
     line: "message-answer",
     done(m) {
       const staysTrue = m.keepsCancel || m.cancelledChild || m.lostTurn;
-      answered = staysTrue ? null : { state: id === "retry" && m.run ? "running" : m.state, since: new Date(m.updated) };
+      const state = id === "retry" && m.run ? "running" : m.state, since = new Date(m.updated);
+      answered = staysTrue ? null : { state, since, later: `It was ${past} at ${clock(since)}` };
       const byWhom = m.changedBy ? " The master " + m.changedBy + " has made the change." : "";
       text("message-answer", outcome(m) + byWhom, "");
       lookAtMessage();

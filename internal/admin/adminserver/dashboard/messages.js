@@ -19,7 +19,7 @@ const idOf = (m) => visible(m.id) + (m.idEncoding ? " (base64)" : "");
 const kinds = {
   done: "good", completed: "good", failed: "bad", error: "bad", "given-up": "bad", interrupted: "bad",
   running: "busy", "in-flight": "busy", "in-progress": "busy", "in-doubt": "busy", retrying: "bad",
-  "failed-for-good": "bad", replaced: "bad",
+  "possibly running": "busy", "failed-for-good": "bad", replaced: "bad",
 };
 const phases = ["working", "queued", "sleeping", "retrying", "waiting"];
 const stateOf = (state) => make("span", "state " + (kinds[state] || ""), state);
@@ -51,14 +51,19 @@ const remarkOf = (m, copy) => [
   m.unfinished,
   m.behind && "behind " + m.behind + (m.orderKey ? ", order key " + m.orderKey : ""),
   m.repeated && "repeated: " + m.repeated.join(", "),
-  m.doubt && (m.failedStep || !isUnderWay(m, copy)) && "in doubt: " + m.doubt.join(", "),
+  m.doubt && (m.failedStep || !(m.maybeRunning || isUnderWay(m, copy))) && "in doubt: " + m.doubt.join(", "),
   errorOf(m).split("\n")[0],
 ].filter((part) => part).join("; ");
 
 // filterFields has the id of the field for each filter in the address.
 const filterFields = {
   search: "search", orderKey: "search-order-key", state: "search-state", workflow: "search-workflow",
+  slowerThan: "search-slower", step: "search-step", failedStep: "search-failed-step",
 };
+
+// scopeOf returns the fields of the address that only the profile's links set. The field slowest names a message that
+// may have been evicted.
+const scopeOf = ({ fromMs, toMs, failedAttempt, slowest }) => ({ fromMs, toMs, failedAttempt, slowest });
 
 let listed = {}; // These are the filters of the list, and in the field "after" the place where its page begins.
 let found = null; // This is the page that the list shows.
@@ -67,8 +72,22 @@ let nextSearch = 0; // when
 const droppedNote = (n, details) =>
   n && `The search may have missed ${count(n, "message")} whose ${details} were dropped to save memory.`;
 
+// scopeNote returns the sentences above a list to which the profile has led, with links that widen the list.
+function scopeNote({ fromMs, toMs, failedAttempt, slowest, workflow }) {
+  const without = (label, fields) => linkTo(label, addressOf("messages", { ...listed, ...fields, after: "" }));
+  const [from, to] = [fromMs, toMs].map((ms) => new Date(+ms).getTime() && clock(+ms));
+  const when = [from && "from " + from, to && "until " + to].filter((part) => part).join(" ");
+
+  return [
+    when && [`Only what ended ${when} counts (`, without("any time", { fromMs: "", toMs: "", slowest: "" }), "). "],
+    failedAttempt && ["Only messages with a failed attempt are listed (", without("all", { failedAttempt: "" }), "). "],
+    slowest && ["The slowest was ", slowestLink(slowest, workflow), "."],
+  ].flat();
+}
+
 // foundNote returns the sentences below the list.
-function foundNote({ messages, matches, before = 0, completeSince, errorsDropped, labelsDropped, copy, warning }) {
+function foundNote(page) {
+  const { messages, matches, before = 0, completeSince, errorsDropped, labelsDropped, copy, warning } = page;
   const [first, last, all] = [before + 1, before + messages.length, matches].map((n) => n.toLocaleString());
   const sentences = [
     !messages.length && (matches ? "No further message was found." : "No message was found."),
@@ -77,6 +96,7 @@ function foundNote({ messages, matches, before = 0, completeSince, errorsDropped
       "evicted.",
     droppedNote(errorsDropped, "errors"),
     droppedNote(labelsDropped, "labels"),
+    page.timesMissing && `The list leaves out ${count(page.timesMissing, "message")} whose times are not stored.`,
     sourceOf({ copy, warning }),
   ];
 
@@ -90,9 +110,10 @@ function drawFound(page) {
   found = page;
   const messages = page?.messages || [];
   rows("found", messages.map((m) => [
-    messageLink(idOf(m), m.key, m.idEncoding, m.workflow), stateOf(m.phase || m.state),
+    messageLink(idOf(m), m.key, m.idEncoding, m.workflow), stateOf(m.maybeRunning ? "possibly running" : m.phase || m.state),
     visible(m.workflow), visible(m.failedStep || m.step),
-    clock(m.updated), labelsOf(m), partsOf(m), todoOf(m), visible(remarkOf(m, page.copy)),
+    clock(m.updated), stepTime(m.tookUs ?? null), stepTime(m.stepTookUs ?? null),
+    labelsOf(m), partsOf(m), todoOf(m), visible(remarkOf(m, page.copy)),
   ]));
   at("found-table").hidden = !messages.length;
   draw("found-note", ...page ? foundNote(page) : []);
@@ -106,11 +127,13 @@ function drawFound(page) {
 // search requests the list. A text is also looked for in labels, idempotency keys, and the errors of steps.
 async function search() {
   const isLast = takeTurn("found"), began = Date.now();
-  const { state, ...filters } = listed, hasText = !!filters.search;
-  const fields = { ...filters, [phases.includes(state) ? "phase" : "state"]: state, limit: mostFound };
+  const { state, slowerThan, slowest, ...filters } = listed, hasText = !!filters.search;
+  const slowerThanUs = slowerThan && Math.max(1, parseDuration(slowerThan));
+  const fields = { ...filters, slowerThanUs, [phases.includes(state) ? "phase" : "state"]: state, limit: mostFound };
 
   nextSearch = Infinity;
   try {
+    if (Number.isNaN(slowerThanUs)) throw new Error(`"${slowerThan}" is no duration; write one such as 250ms or 5s`);
     const path = "v1/messages?" + query({ ...fields, deep: hasText, inLabels: hasText, exactFirst: hasText });
     const page = await ask(path, { timeout: 6 * patience });
     if (!isLast()) return;
@@ -132,7 +155,8 @@ async function lookAtFound() {
   const page = found;
   if (!page?.messages.length) return;
   try {
-    const messages = await Promise.all(page.messages.map((m) => askForMessage({ ...m, id: m.key })));
+    const reread = async (m) => ({ ...await askForMessage({ ...m, id: m.key }), stepTookUs: m.stepTookUs });
+    const messages = await Promise.all(page.messages.map(reread));
     if (found === page) drawFound({ ...page, messages, copy: messages[0].copy, warning: messages[0].warning });
   } catch {
     if (found === page) await search();
@@ -146,12 +170,13 @@ const askForMessage = ({ id, idEncoding, workflow }) =>
 function setFilters(filters) {
   listed = filters;
   at("messages-tab").href = at("back").href = addressOf("messages", listed);
+  draw("found-scope", ...scopeNote(listed));
   nextSearch = 0;
 }
 
 // enterList fills the form from the fields of the address.
 function enterList(fields) {
-  const filters = {};
+  const filters = scopeOf(fields);
   for (const [name, id] of Object.entries(filterFields)) {
     filters[name] = fields[name] || "";
     choose(id, filters[name]);
@@ -167,7 +192,7 @@ function enterList(fields) {
 // submitSearch lists the first page for the form's filters, and puts them into the address.
 function submitSearch() {
   const filters = Object.fromEntries(Object.entries(filterFields).map(([name, id]) => [name, at(id).value]));
-  setFilters({ ...filters, search: filters.search.trim() });
+  setFilters({ ...scopeOf(listed), slowest: "", ...filters, search: filters.search.trim() });
   if (address().view === "messages") window.history.replaceState(null, "", addressOf("messages", listed));
   search();
 }

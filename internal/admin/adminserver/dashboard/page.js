@@ -69,8 +69,21 @@ function patch(old, node) {
 // selection and its scroll position. A new node may be dropped for an equal old one, so it must have no listener.
 function draw(id, ...parts) {
   const focused = document.activeElement;
+  const row = [...at(id).children].findIndex((child) => child.contains(focused));
   patchChildren(at(id), parts.filter((part) => part).map(nodeOf));
-  if (focused !== document.activeElement) focused?.focus({ preventScroll: true }); // Its row has moved.
+
+  if (focused === document.activeElement) return;
+  const successor = focused.isConnected ? focused : focusNear(at(id), row); // Its row has moved, or is gone.
+  successor?.focus({ preventScroll: true });
+}
+
+// focusNear returns what gets the focus after a row has left a list: the row that has taken its place, the last one, or
+// else the section.
+function focusNear(list, row) {
+  const link = (list.children[row] || list.lastElementChild)?.querySelector("a");
+  const section = list.closest("section");
+  if (!link) section?.setAttribute("tabindex", -1);
+  return link || section;
 }
 
 const text = (id, value, kind) => {
@@ -98,6 +111,11 @@ function clock(when) {
   return local.toISOString().replace("T", " ").replace(/\.\d+Z$/, "");
 }
 
+// inOwnZone writes the times of RFC 3339 in a sentence of the instance as clock does. A name in quotes stays as it is,
+// because the id of a scheduled run is such a time too.
+const inOwnZone = (sentence) => sentence.replace(/"(?:[^"\\]|\\.)*"| (\d{4}-\d\d-\d\dT[\d:]{8}(?:Z|[+-]\d\d:\d\d))/g,
+  (match, time) => Date.parse(time) ? " " + clock(time) : match);
+
 const span = (ms) => {
   const s = Math.max(0, ms) / 1000, minutes = Math.round(s / 60), hours = Math.floor(minutes / 60);
   if (s < 1) return Math.round(s * 1000) + " ms";
@@ -107,6 +125,24 @@ const span = (ms) => {
 };
 const stepTime = (us) => us === null ? "" :
   us < 1000 ? Math.round(us) + " µs" : us < 9950 ? (us / 1000).toFixed(1) + " ms" : span(us / 1000);
+
+const microsecondsIn = { us: 1, µs: 1, ms: 1e3, s: 1e6, m: 6e7, min: 6e7, h: 3.6e9, d: 8.64e10 };
+
+// parseDuration returns the microseconds of a text such as 250ms or 1m30s, or NaN if the text is no duration.
+function parseDuration(duration) {
+  const parts = duration.replace(/\s/g, "").split(/(?<=\p{L})(?=\d)/u);
+  return parts.reduce((us, part) => {
+    const [, number, unit] = part.match(/^([\d.]+)(\p{L}+)$/u) || [];
+    return us + Math.round(number * microsecondsIn[unit]);
+  }, 0);
+}
+
+// durationText returns a text for parseDuration. It rounds down to three digits.
+function durationText(us) {
+  const unit = us < 1e3 ? "us" : us < 1e6 ? "ms" : "s";
+  const precision = 10 ** Math.max(0, String(Math.floor(us)).length - 3);
+  return Math.floor(us / precision) * precision / microsecondsIn[unit] + unit;
+}
 
 // token returns what the user has entered, without the blanks and invisible characters that a paste may bring along.
 const token = () => at("token").value.replace(/[\s\p{Cf}]/gu, "");

@@ -107,11 +107,24 @@ function takeoverRow(before, attempt) {
   return { label: "takeover by " + attempt.instance, heading: true, depth: 0, bars: [bar] };
 }
 
+// interrupt marks the rows of an attempt whose master has stopped. The steps that had not ended last until the end of
+// that master's term. If that time is unknown, so is the duration of the attempt.
+function interrupt([heading, ...steps], end) {
+  heading.note = "interrupted";
+  if (!end) heading.remark = "unknown";
+
+  for (const row of steps.filter((step) => end && step.isUnended)) {
+    Object.assign(row.bars[0], { kind: "bad interrupted", to: Math.max(end, row.bars[0].from) });
+    Object.assign(row, { note: "interrupted", remark: "" });
+  }
+}
+
 // storyRows returns the rows of a message that is no run: each attempt, its steps whose times are known, and the
 // takeovers between the attempts. now is the present time of the instance.
 function storyRows(story, now) {
   const list = [];
   let attempt = null; // This is the bar of the latest attempt, which grows with its events.
+  let heading = null; // This is the row of that attempt.
 
   for (const e of story) {
     const from = Date.parse(e.time);
@@ -120,16 +133,19 @@ function storyRows(story, now) {
     if (e.type === "attempt" && e.time) {
       if (attempt && attempt.instance !== e.instance) list.push(takeoverRow(attempt, e));
       attempt = { kind: "whole busy", from, to: from, instance: e.instance, number: e.attempt, words: "in progress" };
-      list.push({ label: `attempt ${e.attempt} on ${e.instance}`, heading: true, depth: 0, bars: [attempt] });
+      heading = { label: `attempt ${e.attempt} on ${e.instance}`, heading: true, depth: 0, bars: [attempt] };
+      list.push(heading);
     } else if (!attempt || e.attempt !== attempt.number) {
       continue; // only the table of events has these
     } else if (!e.step) { // the end of the attempt
       Object.assign(attempt, { kind: "whole " + (kinds[e.type] || ""), to: Math.max(attempt.to, from || 0), words });
+      if (e.type === "interrupted") interrupt(list.slice(list.indexOf(heading)), from);
     } else if (e.time) {
       const to = e.type === "in-progress" ? Math.max(from, now) : from + (e.tookUs || 0) / 1000;
       const hasNoLength = to === from && e.type !== "completed";
       const bar = { kind: (hasNoLength ? "mark " : "") + (kinds[e.type] || ""), from, to, works: true, words };
-      list.push({ label: e.label || e.step, depth: 1, bars: [bar], remark: hasNoLength ? e.type : "" });
+      const isUnended = hasNoLength && e.type === "in-doubt";
+      list.push({ label: e.label || e.step, depth: 1, bars: [bar], remark: hasNoLength ? e.type : "", isUnended });
       attempt.to = Math.max(attempt.to, to);
     }
   }
@@ -183,11 +199,13 @@ function drawTrace(m) {
     label.style.paddingLeft = row.depth * .8 + "rem";
     label.title = visible(row.label);
     if (row.tries > 1) label.append(make("small", "bad", " " + row.tries + " tries"));
+    if (row.note) label.append(make("small", "bad", " " + row.note));
     const track = make("div", "track", ...[...axis.cuts, ...row.bars].map(barOf));
-    const took = to > from ? stepTime((to - from) * 1000) : row.remark || "";
+    const took = row.remark || (to > from ? stepTime((to - from) * 1000) : "");
     return keyed(row.label, make("li", "", label, track, make("span", "quiet", took)));
   }));
+  at("trace-cut").hidden = !axis.cuts.length;
   const omitted = m.timeline.find((e) => e.type === "omitted");
-  text("trace-note", (m.run ? "Pale bars are waits. " : "") + (axis.cuts.length ? "Hatched pauses are drawn shorter. " : "") +
+  text("trace-note", (m.run ? "Pale bars are waits. " : "") +
     (omitted ? count(omitted.size, "event") + " in the middle are left out." : ""));
 }
