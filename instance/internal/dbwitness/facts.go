@@ -62,7 +62,7 @@ func (f *Facts) Advice(now time.Time, doctor finding.Part) (all []*finding.Draft
 	// entries of the cache were lost as a result, the problem entries-lost reports that.
 	if !f.ForgotAt.IsZero() && now.Sub(f.ForgotAt) < forgettingAdviceTime {
 		d := finding.Describe(admin.AdviceWitnessForgot, "",
-			"The witness database lost writes at %s.", f.ForgotAt.Format(time.DateTime)).
+			"The witness database lost writes at %s.", f.ForgotAt.Format(time.RFC3339)).
 			Explain("Such a database could vote for two masters, or for an instance with stale data.").
 			Remedy("Unless you have restored it on purpose, ask its administrator to make its replication "+
 				"synchronous. This advice ends after a day.").

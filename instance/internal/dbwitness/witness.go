@@ -184,7 +184,7 @@ func (w *Witness) reportForgetting() {
 			"the witness's database has forgotten that the previous master continued alone, "+
 				"so this instance took over at %s without the entries that were committed meanwhile; "+
 				"start that machine, and %s lists them",
-			time.Now().Format(time.DateTime), shell.Interlok("cache ls --orphans")))
+			time.Now().Format(time.RFC3339), shell.Interlok("cache ls --orphans")))
 	}
 }
 

@@ -67,7 +67,7 @@ var furtherExamples = []func(*Facts){
 }
 
 func withPastEvents(f *Facts) {
-	f.WorstGap = Gap{Event: "at 2030-01-01 03:00:00 a pause of 6s ended the term of m", Delay: 2 * time.Second}
+	f.WorstGap = Gap{Event: "at 2030-01-01T03:00:00Z a pause of 6s ended the term of m", Delay: 2 * time.Second}
 	f.FailbackWait = time.Hour
 	witnessOf(f).ForgotAt = f.Now.Add(time.Hour)
 	witnessOf(f).Writes = 2
@@ -114,7 +114,7 @@ func withUnitAdvice(f *Facts) {
 		"and the change of master may have skipped it")
 	add(units.TimerDiffers, "dump.timer", job, "dump.timer does not fire, because it needs a first run of the job")
 	add(units.TimerDiffers, "dump.timer", "", "an outdated drop-in turns off the Persistent= of dump.timer")
-	add(units.SystemdSlow, "", "", "at 2030-01-01 03:00:00 systemd left a request of this instance unanswered for 15s")
+	add(units.SystemdSlow, "", "", "at 2030-01-01T03:00:00Z systemd left a request of this instance unanswered for 15s")
 	add(units.StoppedByHand, "nginx.service", "", "nginx.service was stopped by hand or by a script on m")
 }
 
@@ -201,7 +201,7 @@ func fillIn(f *Facts) {
 		&f.View.Pause:          "its command has failed",
 		&f.View.Commit.Lacking: "m went on alone, and may be the only one with committed entries of the cache",
 		&f.OpenLoss:            "3 writes of m are missing here",
-		&f.StopTimeout:         "at 2030-01-01 03:00:00 the service was killed because it had not stopped after 10s",
+		&f.StopTimeout:         "at 2030-01-01T03:00:00Z the service was killed because it had not stopped after 10s",
 		&f.NotifyFailure:       "exit status 1",
 		&f.FenceError:          "exit status 1",
 		&f.DiskFault:           "no space left on device",

@@ -37,7 +37,7 @@ func (f *Facts) adviseFailedStart(l *findings, name string, failure peerinfo.Fai
 	l.report(true, finding.StartFailed, name,
 		"The service has failed to start on the slave %.64q: %s.", name, escape.Text(failure.Cause, "")).
 		Explain("That was at %s. It has not worked there since, so the next takeover may fail too.",
-			failure.Time.Local().Format(time.DateTime)).
+			failure.Time.Local().Format(time.RFC3339)).
 		With(findError).
 		Remedy("Then move the service there. This advice ends once it works.").
 		Risk("The service is down while it moves.").

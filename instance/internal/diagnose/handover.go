@@ -51,7 +51,7 @@ func adviseWaitingHandover(f *Facts, l *findings) {
 	l.report(true, adviceHandoverWaits, "", "A handover waits until %s.", awaited).
 		Explain("The service stays on %.64q meanwhile.", f.Settings.Name).
 		Explain("The order is a %s, and has waited since %s.",
-			f.waitingOrder(), f.Handover.Began.Format(time.DateTime)).
+			f.waitingOrder(), f.Handover.Began.Format(time.RFC3339)).
 		Remedy("To keep the service on %s, call the handover off.", f.here()).
 		Run(f.here(), shell.Interlok("switchover --cancel"))
 }

@@ -41,7 +41,7 @@ func TestWaitingHandoverNamesItsOrderAndItsBeginning(t *testing.T) {
 		f.View.Drained = isDrained
 
 		got := f.find([]check{adviseWaitingHandover})[0].Detail
-		if want := "a " + order + ", and has waited since 2030-01-01 00:00:00."; !strings.HasSuffix(got, want) {
+		if want := "a " + order + ", and has waited since 2030-01-01T00:00:00Z."; !strings.HasSuffix(got, want) {
 			t.Errorf("the detail is %q, want it to end with %q", got, want)
 		}
 	}

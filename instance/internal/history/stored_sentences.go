@@ -20,7 +20,7 @@ const (
 func (g storedGap) parts() diagnose.Gap {
 	event, remedy, _ := strings.Cut(g.Text, beforeGapRemedy)
 	return diagnose.Gap{
-		Event:        "at " + g.Time.Local().Format(time.DateTime) + " " + event,
+		Event:        "at " + g.Time.Local().Format(time.RFC3339) + " " + event,
 		Delay:        g.Remedy,
 		NeedsRetries: strings.Contains(remedy, gapNeedsRetries),
 	}

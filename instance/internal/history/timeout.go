@@ -13,7 +13,7 @@ const stopTimeoutKey = "failover.workload.stop.timeout"
 func (h *History) RecordStopTimeout(how string, after time.Duration) {
 	text := fmt.Sprintf("the service was %s because it had not stopped after %v", how, after) + stopTimeoutRemedy
 	h.mu.Lock()
-	h.TimedOut = "at " + time.Now().Format(time.DateTime) + " " + text
+	h.TimedOut = "at " + time.Now().Format(time.RFC3339) + " " + text
 	h.mu.Unlock()
 	h.RecordChange(text)
 }

@@ -60,7 +60,7 @@ func (j *Jobs) adviseManualStop() []units.Advice {
 	}
 
 	fact := fmt.Sprintf("%s was stopped by hand or by a script on %s at %s, which ended that master's term",
-		stop.Unit, stop.Instance, stop.Time.Local().Format(time.DateTime))
+		stop.Unit, stop.Instance, stop.Time.Local().Format(time.RFC3339))
 	return []units.Advice{{
 		Kind: units.StoppedByHand,
 		Unit: stop.Unit,

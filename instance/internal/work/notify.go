@@ -118,7 +118,7 @@ func (t *Notifier) run(change notice, abort <-chan struct{}) {
 		err = fmt.Errorf("%w; it runs under the restrictions of this instance's unit or container: %s", err, list)
 	}
 	t.failure.Store(new(fmt.Sprintf("failover.notify.command failed for the role %s at %s: %v",
-		change.role, time.Now().Format(time.DateTime), err)))
+		change.role, time.Now().Format(time.RFC3339), err)))
 	t.cfg.Log.Warn().Err(err).Str("role", change.role).
 		Msg("The notification failed: failover.notify.command did not succeed")
 }

@@ -97,7 +97,7 @@ func (l *Logins) Try(ctx context.Context, addr string, login func() error) error
 	if isInstance && is[TLSError](f.err) {
 		return shell.Errorf("%w. So that the server does not block this machine, the next try is at %s; "+
 			"to try at once, replace the certificate file, or reload the instance: %s",
-			f.err, f.nextTry(needed).Format(time.DateTime), shell.Service("reload"))
+			f.err, f.nextTry(needed).Format(time.RFC3339), shell.Service("reload"))
 	}
 	return f.err
 }

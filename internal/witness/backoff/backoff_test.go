@@ -79,7 +79,7 @@ func TestTLSErrors(t *testing.T) {
 		}
 	})
 	withClient(t, "the error has the time of the next try", func(c *client) {
-		want := time.Now().Add(time.Second).Format(time.DateTime)
+		want := time.Now().Add(time.Second).Format(time.RFC3339)
 		c.expect(errTLS, time.Second, 1)
 		if !strings.Contains(c.last.Error(), want) {
 			c.t.Errorf("got %v, want the time %s", c.last, want)

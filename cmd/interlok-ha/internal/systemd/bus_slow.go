@@ -40,7 +40,7 @@ func (r *requestTimer) end() {
 	took := time.Since(r.sent)
 	if took >= slowRequest {
 		fact := fmt.Sprintf("at %s systemd left a request of this instance unanswered for %v, which delays a "+
-			"takeover or a planned stop", r.sent.Format(time.DateTime), took.Truncate(time.Second))
+			"takeover or a planned stop", r.sent.Format(time.RFC3339), took.Truncate(time.Second))
 		r.advice = []units.Advice{{
 			Kind: units.SystemdSlow,
 			Fact: fact,
