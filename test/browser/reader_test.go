@@ -71,5 +71,5 @@ func TestReaderOnASlaveSeesNoValuesAndNoButtons(t *testing.T) {
 	p.see("steps", "private input")
 	p.see("steps", "private result")
 	p.expect(mentionsAValue, "true")
-	p.expect("at('message-controls').hidden", "false")
+	p.awaitTrue("!at('message-controls').hidden")
 }

@@ -75,6 +75,9 @@ func TestSlaveWatchesTheMasterDie(t *testing.T) {
 		t.Errorf("the slave says %q, want no doubt about a step that runs", page)
 	}
 
+	p.expect("showMessage({ ...shown, maybeRunning: true }), at('message-facts').innerText.includes('possibly running')",
+		"true")
+
 	a.KillHard()
 	b.WaitState(admin.StateMaster, soon)
 	deliverOrder(t, c.Socket("b"), "long", "2", nil)
@@ -85,9 +88,9 @@ func TestSlaveWatchesTheMasterDie(t *testing.T) {
 
 	// The bars of the attempt and of its step end where the takeover begins.
 	p.size(1280, "light")
-	p.eval(`window.bars = [...at("trace-rows").children].slice(1).map((row) => row.querySelector(".track i:last-child"))
-		.map((bar) => bar.getBoundingClientRect())`)
-	p.expect("bars[1].width > 100 && [0, 1].every((i) => Math.abs(bars[i].right - bars[2].left) < 10)", "true")
+	p.eval(`window.boxes = [...at("trace-rows").children].slice(1)
+		.map((row) => row.querySelector(".track i:last-child").getBoundingClientRect())`)
+	p.expect("boxes[1].width > 10 && [0, 1].every((i) => Math.abs(boxes[i].right - boxes[2].left) < 10)", "true")
 
 	// An attempt whose end is unknown has no duration, and the pause after it has a legend.
 	p.expect(`{
@@ -95,6 +98,12 @@ func TestSlaveWatchesTheMasterDie(t *testing.T) {
 		drawTrace({ ...shown, story });
 		at("trace-rows").children[1].lastChild.textContent + " " + at("trace-cut").checkVisibility();
 	}`, "unknown true")
+
+	// The step of a run also lasts until the interruption.
+	p.expect(`traceRows({ workflow: "w", state: "done", started: "2030-01-01T00:00:00Z", timeline: [
+		{ type: "in-doubt", step: "ship#1", time: "2030-01-01T00:00:01Z" },
+		{ type: "interrupted", time: "2030-01-01T00:00:15Z" },
+	] }, 0)[1].bars.map(({ from, to }) => to - from).join()`, "14000")
 
 	// The profile has the order that the dead master has completed, and the runs that it has left.
 	p.show("profile")

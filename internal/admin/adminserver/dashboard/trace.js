@@ -38,6 +38,8 @@ function traceRows(m, end) {
     if (e.type === "attempt") {
       if (machine && machine !== e.instance) run.bars.push({ ...bar, kind: "mark", words: "resumed on " + e.instance });
       machine = e.instance;
+    } else if (e.type === "interrupted") {
+      interrupt([...all.values()], Date.parse(e.time));
     } else if (!e.step) {
       if (["error", "retried", "cancelling"].includes(e.type)) run.bars.push({ ...bar, kind: "mark " + bar.kind });
     } else if (e.ignored || e.type === "reopened") {
@@ -65,6 +67,7 @@ function traceRows(m, end) {
         endPause(e.step, from);
         row.tries++;
         row.bars.push({ ...bar, works: true, words: "on " + e.instance + ", " + bar.words });
+        row.unended = e.type === "in-doubt" && row.bars.at(-1);
         if (e.until) pause(row, e.step, to, "bad", "next try at " + clock(e.until));
       }
     }
@@ -107,15 +110,12 @@ function takeoverRow(before, attempt) {
   return { label: "takeover by " + attempt.instance, heading: true, depth: 0, bars: [bar] };
 }
 
-// interrupt marks the rows of an attempt whose master has stopped. The steps that had not ended last until the end of
-// that master's term. If that time is unknown, so is the duration of the attempt.
-function interrupt([heading, ...steps], end) {
-  heading.note = "interrupted";
-  if (!end) heading.remark = "unknown";
-
-  for (const row of steps.filter((step) => end && step.isUnended)) {
-    Object.assign(row.bars[0], { kind: "bad interrupted", to: Math.max(end, row.bars[0].from) });
-    Object.assign(row, { note: "interrupted", remark: "" });
+// interrupt marks the rows of the steps that had not ended when their master stopped. Their bars last until the end of
+// that master's term, if it is known.
+function interrupt(list, end) {
+  for (const row of list.filter(({ unended }) => unended)) {
+    if (end) Object.assign(row.unended, { kind: "bad", to: Math.max(end, row.unended.from), words: "interrupted" });
+    Object.assign(row, { note: "interrupted", remark: end ? "" : row.remark, unended: null });
   }
 }
 
@@ -139,13 +139,16 @@ function storyRows(story, now) {
       continue; // only the table of events has these
     } else if (!e.step) { // the end of the attempt
       Object.assign(attempt, { kind: "whole " + (kinds[e.type] || ""), to: Math.max(attempt.to, from || 0), words });
-      if (e.type === "interrupted") interrupt(list.slice(list.indexOf(heading)), from);
+      if (e.type === "interrupted") {
+        Object.assign(heading, { note: "interrupted", remark: e.time ? "" : "unknown" });
+        interrupt(list.slice(list.indexOf(heading)), from);
+      }
     } else if (e.time) {
       const to = e.type === "in-progress" ? Math.max(from, now) : from + (e.tookUs || 0) / 1000;
       const hasNoLength = to === from && e.type !== "completed";
       const bar = { kind: (hasNoLength ? "mark " : "") + (kinds[e.type] || ""), from, to, works: true, words };
-      const isUnended = hasNoLength && e.type === "in-doubt";
-      list.push({ label: e.label || e.step, depth: 1, bars: [bar], remark: hasNoLength ? e.type : "", isUnended });
+      const unended = e.type === "in-doubt" && bar;
+      list.push({ label: e.label || e.step, depth: 1, bars: [bar], remark: hasNoLength ? e.type : "", unended });
       attempt.to = Math.max(attempt.to, to);
     }
   }
