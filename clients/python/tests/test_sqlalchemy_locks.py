@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import functools
 import glob
 import os
 import pathlib
@@ -316,3 +317,50 @@ class AnyDriver(unittest.TestCase):
 
         self.assertFalse(is_refused(flow))
         self.assertEqual(self.prices(), 1)
+
+    def test_connection_that_outlives_the_step_in_another_task_or_thread_is_left_alone(self) -> None:
+        async def in_task(db: Connection, has_read: asyncio.Event, may_end: asyncio.Event) -> None:
+            sql(READ)(db)
+            has_read.set()
+            await may_end.wait()
+
+        async def in_thread(db: Connection, has_read: asyncio.Event, may_end: asyncio.Event) -> None:
+            await asyncio.to_thread(sql(READ), db)
+            has_read.set()
+            await may_end.wait()
+
+        async def flow(db: Connection, read: Callable[..., Any]) -> None:
+            has_read, may_end = asyncio.Event(), asyncio.Event()
+
+            @ha.step
+            async def start() -> None:
+                tasks.create_task(read(db, has_read, may_end))
+                await has_read.wait()
+
+            async with asyncio.TaskGroup() as tasks:
+                await start()
+                may_end.set()
+
+        for read in in_task, in_thread:
+            with self.subTest(read.__name__):
+                db = self.connect()
+                testing.run(functools.partial(flow, db, read))
+                pid = db.connection.driver_connection.info.backend_pid
+                last = admin.execute("SELECT query FROM pg_stat_activity WHERE pid = %s", [pid]).fetchone()
+                db.rollback()
+                self.assertEqual(last, (READ,))
+
+    def test_write_of_a_task_that_has_ended_is_refused(self) -> None:
+        db = self.connect()
+
+        async def write() -> None:
+            sql(CALL)(db)
+
+        @ha.step
+        async def book() -> None:
+            await asyncio.create_task(write())
+
+        async def flow() -> None:
+            await book()
+
+        self.assertTrue(is_refused(flow))

@@ -4,6 +4,7 @@ It observes through public events, and changes a session or a connection only to
 never imports SQLAlchemy unless the program has.
 """
 
+import asyncio
 import collections
 import contextlib
 import contextvars
@@ -39,6 +40,14 @@ _COMMIT = re.compile(r"\s*COMMIT\b", re.IGNORECASE)
 _WORD = re.compile(r"\b[^\W\d]\w*")
 
 
+def _worker() -> object:
+    """Return the running task, or else the current thread."""
+    with contextlib.suppress(RuntimeError):  # no event loop is running
+        if task := asyncio.current_task():
+            return task
+    return threading.current_thread()
+
+
 class _Try:
     """What one try of a step does in sessions and connections."""
 
@@ -49,6 +58,7 @@ class _Try:
         # For each connection, the transactions and savepoints of sessions in which the try has sent a write.
         self.written = weakref.WeakKeyDictionary[Any, weakref.WeakSet[Any]]()
         self.locks_before = weakref.WeakKeyDictionary[Any, Locks | None]()  # for each connection that it has used
+        self.workers = weakref.WeakKeyDictionary[Any, object]()  # for each of those, the task or thread of its last use
         self.words = collections.Counter[str]()  # its adds and writes, by each word that may name their table
         self.new = weakref.WeakKeyDictionary[Any, int]()  # the states of its new rows, each with its share of those
         self.refused = set[Any]()  # the sessions in which it has left writes for which its run is given up
@@ -68,6 +78,11 @@ class _Try:
         """Correct what was read from the SQL. That still decides if the caller had already taken all the locks."""
         for connection, before in self.locks_before.copy().items():
             if _last_user.get(connection) is not self.mark:  # the locks may be those of another branch
+                continue
+
+            # A task or thread that outlives the try may still use its connection, and a query would disturb it.
+            worker = self.workers.get(connection)
+            if worker is not _worker() and not (isinstance(worker, asyncio.Task) and worker.done()):
                 continue
 
             held = write_locks(connection)
@@ -164,8 +179,10 @@ def sparing_test() -> Iterator[None]:
 
 def _note_locks(connection: Any, *_: object) -> None:
     it = _try.get()
-    if it and _last_user.get(connection) is not it.mark:
-        it.locks_before[connection] = write_locks(connection)
+    if it:
+        it.workers[connection] = _worker()
+        if _last_user.get(connection) is not it.mark:
+            it.locks_before[connection] = write_locks(connection)
     _last_user[connection] = it and it.mark
 
 
