@@ -2,6 +2,7 @@ package messages
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
@@ -26,6 +27,12 @@ var actTypes = map[record.Outcome]string{
 	record.Skipped:   "skipped",
 }
 
+// changeTypes has the type of the event for each change by an operator.
+var changeTypes = map[record.ChangeKind]string{
+	record.ChangeCancel: admin.MessageCancelled,
+	record.ChangeRetry:  admin.EventRetried,
+}
+
 // storyOf returns the attempts of a message with their effects and steps, and how it has ended.
 func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 	story := codec.StoryOf(&m.Record)
@@ -39,6 +46,7 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 
 	var before uint32
 	for _, a := range story.Attempts {
+		all = appendChanges(all, story.Changes, before, a.Number)
 		all = appendMissing(all, int(a.Number)-int(before)-1)
 		before = a.Number
 		isLast := a.Number == m.Attempts
@@ -66,12 +74,26 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 		dropRedeliveryAdvice(all)
 	}
 
-	// An operator's retry resets m.Since to 0.
+	count := len(all)
+	all = appendChanges(all, story.Changes, before, math.MaxUint32)
+	hasRetry := len(all) > count
+
+	// An operator's retry resets m.Since to 0, which shows it even if the story lacks it.
 	switch {
 	case m.Stage() == record.StageCancelled:
 		all = append(all, admin.MessageEvent{Type: admin.MessageCancelled, Time: changed})
-	case m.Kind == record.Delivery && m.InFlight && m.Since == 0:
+	case m.Kind == record.Delivery && m.InFlight && m.Since == 0 && !hasRetry:
 		all = append(all, admin.MessageEvent{Type: admin.EventRetried, Time: changed})
+	}
+	return all
+}
+
+// appendChanges appends an operator's changes between the starts of the attempts with the numbers from and to.
+func appendChanges(all []admin.MessageEvent, changes []record.Change, from, to uint32) []admin.MessageEvent {
+	for _, c := range changes {
+		if name, isKnown := changeTypes[c.Kind]; isKnown && c.After >= from && c.After < to {
+			all = append(all, admin.MessageEvent{Type: name, Time: kinds.TimeOf(c.At)})
+		}
 	}
 	return all
 }

@@ -102,7 +102,7 @@ func TestShowTellsTheAttemptsInOrder(t *testing.T) {
 	m.must(m.cfg.Ledger.Cancel("o-18"))
 	m.expectStory("o-18", "failed status 502, cancelled>")
 	m.must(m.cfg.Ledger.Retry("o-18"))
-	m.expectStory("o-18", "failed status 502, retried>")
+	m.expectStory("o-18", "failed status 502, cancelled, retried>")
 
 	m.must(m.profiler.Workflow("orders").Deliver(t.Context(), "long", func(ctx context.Context) error {
 		for n := range 60 {
@@ -220,4 +220,30 @@ func TestPanicIsShownWithItsText(t *testing.T) {
 	if got := m.show("o-1", false).Error; got != "panic: no tariff" {
 		t.Errorf("the error is %q, want the text of the panic", got)
 	}
+}
+
+func TestStoryKeepsAnOperatorsCancelAndRetry(t *testing.T) {
+	m := newMaster(t)
+	of := admin.MessageRef{ID: "o-1"}
+	m.order(of.ID, errors.New("timeout"))
+	_, err := m.Cancel(t.Context(), of)
+	m.must(err)
+	_, err = m.Retry(t.Context(), of)
+	m.must(err)
+	m.expectStory(of.ID, "failed status 502, cancelled, retried>")
+
+	m.order(of.ID, nil)
+	m.expectStory(of.ID, "failed status 502, cancelled, retried, attempt, charge skipped, ship completed again, done>")
+}
+
+func TestStoryOfAReportedMessageKeepsItsCancel(t *testing.T) {
+	m := newMaster(t)
+	m.report("m1", admin.StepWorkflow, "relay", admin.StepStarted)
+	_, err := m.Cancel(t.Context(), admin.MessageRef{ID: "m1"})
+	m.must(err)
+	m.report("m1", admin.StepWorkflow, "relay", admin.StepFailed)
+
+	m.report("m1", admin.StepWorkflow, "relay", admin.StepStarted)
+	m.report("m1", admin.StepWorkflow, "relay", admin.StepCompleted)
+	m.expectStory("m1", "cancelled, attempt, done>")
 }

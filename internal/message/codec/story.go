@@ -20,6 +20,7 @@ import (
 //	    name, id, error: texts
 //	producers    like acts
 //	flags        number, which may be missing: 1 the story was dropped before, 2 the store may drop it
+//	changes      a count, left out if it is 0, and for each three numbers: kind (1 cancel, 2 retry), at, after
 //
 // An empty value stands for a story that was dropped. Readers skip further bytes and flags, because later versions may
 // add some.
@@ -64,7 +65,22 @@ func EncodeStory(s *record.Story) []byte {
 	b = appendActs(b, s.Producers)
 
 	// UPGRADE(0.15.0): A master of that release frees the memory of a story only if it has the flag storySpare.
-	return binary.AppendUvarint(b, flagIf(s.Dropped, storyDropped)|storySpare)
+	b = binary.AppendUvarint(b, flagIf(s.Dropped, storyDropped)|storySpare)
+	return appendChanges(b, s.Changes)
+}
+
+func appendChanges(b []byte, changes []record.Change) []byte {
+	if len(changes) == 0 {
+		return b
+	}
+
+	b = binary.AppendUvarint(b, uint64(len(changes)))
+	for _, c := range changes {
+		for _, n := range []uint64{uint64(c.Kind), uint64(c.At), uint64(c.After)} {
+			b = binary.AppendUvarint(b, n)
+		}
+	}
+	return b
 }
 
 func appendActs(b []byte, acts []record.Act) []byte {
@@ -105,7 +121,22 @@ func parseStory(b []byte) (s record.Story) {
 	if r.damaged {
 		return record.Story{}
 	}
+
+	s.Changes = r.changes()
 	return s
+}
+
+// changes reads the end of a story. It returns nil if that is missing or damaged.
+func (r *reader) changes() (all []record.Change) {
+	for n := r.count(); n > 0 && !r.damaged; n-- {
+		kind := record.ChangeKind(r.number())
+		all = append(all, record.Change{Kind: kind, At: int64(r.number()), After: uint32(r.number())})
+	}
+
+	if r.damaged {
+		return nil
+	}
+	return all
 }
 
 func (r *reader) acts() (all []record.Act) {

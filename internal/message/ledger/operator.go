@@ -3,6 +3,7 @@ package ledger
 import (
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
@@ -95,6 +96,10 @@ func (l *Ledger) retry(key string, isCorrected bool) error {
 	case r.IsReplaced():
 		return errReplaced
 	}
+
+	story := codec.StoryOf(&r)
+	story.NoteRetry(&r, time.Now())
+	r.EncodedStory = codec.EncodeStory(&story)
 
 	r.Reopen()
 	if correctsParts {

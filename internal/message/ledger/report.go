@@ -241,6 +241,7 @@ func reserveReport(last *record.Record, c *call.BeginReport, term uint64) *reser
 		p.inherit(last, c.Workflow)
 		r.Trace = last.Trace.Clone()
 		r.story = new(codec.StoryOf(last))
+		r.story.NoteCancel(last, r.BeganAt)
 		r.story.BeginAttempt(r.Attempts)
 		r.storeStory()
 	}

@@ -23,6 +23,8 @@ type Story struct {
 	Attempts []Attempt
 	// Producers has the last call of each producer outside the effects, also from attempts that are no longer kept.
 	Producers []Act
+	// Changes has an operator's retries, and the cancels after which the message was opened again.
+	Changes []Change
 	// Dropped says that the store has once dropped the story, so it may lack what had happened until then.
 	Dropped bool
 }
