@@ -102,14 +102,9 @@ func (d *Deliveries) remove(a *attempt) {
 
 // closeSession ends an attempt without an outcome, unless it has ended. The caller holds a.mu.
 func (a *attempt) closeSession() {
-	if a.session == nil {
-		return
+	if a.session != nil {
+		a.session.Close()
 	}
-
-	if a.isExpired {
-		a.session.ledger.Abandon(onlyDelivery)
-	}
-	a.session.Close()
 	a.session = nil
 	a.isExpired = false
 }

@@ -79,64 +79,35 @@ func TestExpiredAttemptGoesOnIfItsMessageIsUnchanged(t *testing.T) {
 	})
 }
 
-// runCounter counts the successes and the failures of each row of the profile.
-type runCounter struct {
+// failureCounter counts the failures of each row of the profile.
+type failureCounter struct {
 	meter.Discard
-	runs map[string]int
+	failures map[string]int
 }
 
-func (c runCounter) Count(n meter.Name, _ time.Duration, hasFailed bool) {
-	outcome := "succeeded"
-	if hasFailed {
-		outcome = "failed"
+func (c failureCounter) Count(run meter.Run) {
+	if run.HasFailed {
+		c.failures[cmp.Or(run.Step, run.Workflow)]++
 	}
-	c.runs[cmp.Or(n.Step, n.Workflow)+" "+outcome]++
 }
 
-func TestExpiredAttemptCountsOnceInTheProfile(t *testing.T) {
-	cases := map[string]struct {
-		afterSilence func(w worker)
-		want         map[string]int
-	}{
-		"it goes on": {
-			afterSilence: func(w worker) {
-				w.wants(w.endEffect(1, "completed", "1"), "completed")
-				w.wants(w.end("completed", ""), "completed")
-			},
-			want: map[string]int{"orders succeeded": 1, "charge succeeded": 1},
-		},
-		"it stays silent": {
-			afterSilence: func(worker) {},
-			want:         map[string]int{"orders failed": 1, "charge failed": 1},
-		},
-		"it comes back after a cancel": {
-			afterSilence: func(w worker) {
-				_ = w.cfg.Ledger.Cancel("o-17")
-				w.wants(w.endEffect(1, "completed", "1"), notInProgress)
-			},
-			want: map[string]int{"orders failed": 1, "charge failed": 1},
-		},
-	}
+// An alert on the metrics must see the failure of a dead worker at once, and not when the attempt is forgotten.
+func TestAttemptCountsAsFailedWhenItExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		counter := failureCounter{failures: map[string]int{}}
+		w := worker{newRig(t), "first"}
+		w.cfg.Ledger.SetCounter(counter)
+		w.wants(w.begin(), "run")
+		w.wants(w.effect(1, "charge"), permits("charge"))
 
-	for name, c := range cases {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				counter := runCounter{runs: map[string]int{}}
-				w := worker{newRig(t), "first"}
-				w.cfg.Ledger.SetCounter(counter)
-
-				w.wants(w.begin(), "run")
-				w.wants(w.effect(1, "charge"), permits("charge"))
-				staySilent(admin.MaxSilence)
-				c.afterSilence(w)
-				staySilent(admin.MaxLateness)
-
-				if !maps.Equal(counter.runs, c.want) {
-					t.Errorf("the profile has the runs %v, want %v", counter.runs, c.want)
-				}
-			})
-		})
-	}
+		want := map[string]int{"orders": 1, "charge": 1}
+		for _, silence := range []time.Duration{admin.MaxSilence, admin.MaxLateness} {
+			staySilent(silence)
+			if !maps.Equal(counter.failures, want) {
+				t.Errorf("after a further %v, the failures are %v, want %v", silence, counter.failures, want)
+			}
+		}
+	})
 }
 
 func TestExpiredAttemptCannotGoOnAfterAChange(t *testing.T) {

@@ -24,17 +24,9 @@ func (s *Session) Suspend(number uint64, why string) {
 	r.Tidied = false
 	r.Began = l.store.Peek(r.Key).Began
 
+	// The failure counts now, because the metrics must show a dead program. A revived delivery counts again at its end.
+	l.countAttempt(r, notTimed)
 	delete(l.reservations, r.Key)
-}
-
-// Abandon counts a suspended delivery that will never be revived. Until then, its outcome is not known.
-func (s *Session) Abandon(number uint64) {
-	s.ledger.store.Lock()
-	defer s.ledger.store.Unlock()
-
-	if r := s.open[number]; r != nil {
-		s.ledger.countAttempt(r, notTimed)
-	}
 }
 
 // CanRevive reports whether the term of a suspended delivery lasts, and its record is unchanged.
