@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"io/fs"
 	"path"
 	"path/filepath"
 	"slices"
@@ -30,15 +31,22 @@ func TestAdaptersUseOnlyPublicPackagesAndTheDoor(t *testing.T) {
 	}
 
 	for _, goMod := range modules {
-		names, _ := filepath.Glob(filepath.Join(filepath.Dir(goMod), "*.go"))
-		for _, name := range names {
+		err := filepath.WalkDir(filepath.Dir(goMod), func(name string, _ fs.DirEntry, err error) error {
+			if err != nil || filepath.Ext(name) != ".go" {
+				return err
+			}
+
 			source, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
 			if err != nil {
-				t.Fatal(err)
+				return err
 			}
 			for _, used := range usesBesideDoor(file{name: name, ast: source}) {
 				t.Errorf("%s uses %s, want only public packages and %s", name, used, door)
 			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
 		}
 	}
 }
