@@ -88,7 +88,18 @@ func parsePage(b []byte) *page {
 	p.Start = int64(start)
 	p.rows = r.rest
 
-	if !p.measureIDs() {
+	var scratch figures
+	for len(r.rest) > 0 {
+		for range 3 { // Three texts precede the cell of each row.
+			r.text()
+		}
+		t, _, isValid := scratch.addCell(r.text())
+		if !isValid {
+			return nil
+		}
+		p.idBytes += len(appendID(nil, t.slowestID))
+	}
+	if r.isDamaged {
 		return nil
 	}
 	return p
@@ -197,7 +208,6 @@ func newPage(h header, cells map[meter.Name]cell) *page {
 	for _, n := range []uint64{h.ID, h.Version, uint64(h.Scale), uint64(h.Start)} {
 		b = binary.AppendUvarint(b, n)
 	}
-	rowsBegin := len(b)
 
 	var previous string
 	for _, name := range sortedNames(cells) {
@@ -212,25 +222,5 @@ func newPage(h header, cells map[meter.Name]cell) *page {
 		}
 	}
 
-	b = bytes.Clone(binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))) // The copy has no spare capacity.
-	p := &page{header: h, bytes: b, rows: b[rowsBegin : len(b)-crc32.Size]}
-	p.measureIDs()
-	return p
-}
-
-// measureIDs sets p.idBytes, and reports whether all rows are valid.
-func (p *page) measureIDs() (isValid bool) {
-	var scratch figures
-	r := reader{rest: p.rows}
-	for len(r.rest) > 0 {
-		for range 3 { // Three texts precede the cell of each row.
-			r.text()
-		}
-		t, _, isValid := scratch.addCell(r.text())
-		if !isValid {
-			return false
-		}
-		p.idBytes += len(appendID(nil, t.slowestID))
-	}
-	return !r.isDamaged
+	return parsePage(binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b)))
 }
