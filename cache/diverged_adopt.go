@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 )
 
@@ -23,6 +25,11 @@ type divergedAdopter struct {
 
 	// pendingDiverged has the diverged entries that are not in the log of the present master yet.
 	pendingDiverged map[divergedID]*divergedEntry
+
+	owners      map[bool]cachetypes.Owner // The key is true for the owner of the runs, and false for that of messages.
+	contested   map[string]*divergedEntry // These pending entries wait for their owners; see diverged_owner.go.
+	idleKey     string                    // The owner of this key is idle, because it has called settleIdle.
+	hasContests atomic.Bool               // This is true while a call of settleContested is due.
 
 	adoptionEvents     [2]Event        // events to emit: one for the adopted entries, and one for the refused ones
 	appliedDiverged    int             // number of diverged changes that were applied, and are still to be reported
@@ -205,7 +212,7 @@ func (c *divergedAdopter) logDiverged(all []*divergedEntry) {
 			c.appendTombstone(t, o) // The slave waits for an answer.
 			continue
 		}
-		if c.settleDiverged(t, o) {
+		if c.settleByOwner(t, o, offered) || c.settleDiverged(t, o) {
 			continue
 		}
 
@@ -225,8 +232,8 @@ func (c *divergedAdopter) logDiverged(all []*divergedEntry) {
 		isUnfinished := o.inFlight && !c.wasCompleted(t, o)
 		if isUnfinished && (c.wasNeverAcknowledged(t, o) || c.mayHaveCompleted(t, o)) {
 			o.inFlight = false
-			_, isDone := c.archivedSinceFork(o)
-			o.isLost = !c.wasNeverAcknowledged(t, o) && !o.isUnacknowledged && !isDone
+			_, outcome := c.archivedSinceFork(o)
+			o.isLost = !c.wasNeverAcknowledged(t, o) && !o.isUnacknowledged && !c.isCompletion(outcome)
 		}
 
 		if !o.inFlight {
@@ -293,7 +300,7 @@ func (c *divergedAdopter) adoptPendingDiverged() {
 		c.completionIndex = completionIndex{}
 	}
 
-	if !c.writable || len(c.pendingDiverged) == 0 {
+	if !c.writable || len(c.pendingDiverged) <= len(c.contested) {
 		c.reportLosses()
 		return
 	}
@@ -322,10 +329,10 @@ func (c *divergedAdopter) adoptPendingDiverged() {
 }
 
 // claimPending takes entries out of pendingDiverged, and returns them. It skips those that another goroutine has
-// adopted or replaced while the lock was released.
+// adopted or replaced while the lock was released, and the contested ones.
 func (c *divergedAdopter) claimPending(batch []*divergedEntry) (claimed []*divergedEntry) {
 	for _, o := range batch {
-		if c.pendingDiverged[o.divergedID] == o {
+		if c.pendingDiverged[o.divergedID] == o && c.contested[o.key] != o {
 			delete(c.pendingDiverged, o.divergedID)
 			claimed = append(claimed, o)
 		}

@@ -48,37 +48,39 @@ func (c *core) wouldArchive(o *divergedEntry) (forLast, forEarlier bool) {
 }
 
 // archivedSinceFork returns the last record since the two logs diverged that has archived the id of the diverged entry
-// o for the workflow of o, or 0. An earlier item, or that of another workflow, says nothing about the work of o. isDone
-// says that such an item is a completion. Any other may also be the failure that o has retried.
-func (c *core) archivedSinceFork(o *divergedEntry) (last uint64, isDone bool) {
+// o for the workflow of o, or 0. An earlier item, or that of another workflow, says nothing about the work of o. The
+// outcome is that of a completion, or else of the last such item, which may also be the failure that o has retried.
+func (c *core) archivedSinceFork(o *divergedEntry) (last uint64, outcome []byte) {
 	canReadMessages := c.cfg.Format.Summarize != nil && c.cfg.Format.WorkflowOf != nil
 	if !canReadMessages || c.local.archive == nil || o.table != DefaultName {
-		return 0, false
+		return 0, nil
 	}
 
 	// The key is nearly always the id. It is tried first, because a summarizer may take the value for an evicted one.
-	last, isDone = c.archivedAs(archive.HashOf(o.key, ""), o)
+	last, outcome = c.archivedAs(archive.HashOf(o.key, ""), o)
 	if last > 0 {
-		return last, isDone
+		return last, outcome
 	}
 
 	if item, ok := c.summarize(o.value); ok {
 		return c.archivedAs(item.Hash, o)
 	}
-	return 0, false
+	return 0, nil
 }
 
 // archivedAs is like archivedSinceFork for the id that has the given hash.
-func (c *core) archivedAs(id archive.Hash, o *divergedEntry) (last uint64, isDone bool) {
+func (c *core) archivedAs(id archive.Hash, o *divergedEntry) (last uint64, outcome []byte) {
 	workflow := c.cfg.Format.WorkflowOf(o.value)
 	for _, e := range c.local.archive.segmentsWith(id) {
 		s := archive.Parse(e.value())
 		if e.recordNumber > c.local.forks[o.term].lastCommonRecord && bytes.Equal(s.Workflow, workflow) {
+			if c.isCompletion(s.Outcome) || (e.recordNumber > last && !c.isCompletion(outcome)) {
+				outcome = s.Outcome
+			}
 			last = max(last, e.recordNumber)
-			isDone = isDone || c.isCompletion(s.Outcome)
 		}
 	}
-	return last, isDone
+	return last, outcome
 }
 
 // wouldBeForgotten reports whether the limits of t would have removed every trace of a finished diverged entry by now.

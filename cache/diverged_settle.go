@@ -66,13 +66,11 @@ func (c *divergedAdopter) settleInFlight(t *table, o *divergedEntry) {
 		return
 	}
 
-	// If this master has the key in flight too, its version stays. That only repeats the work of a message. A run can
-	// lose a signal, which nobody sends again. That signal may also be in one of its parts.
-	isRun := c.cfg.Format.belongsToRun(o.key)
+	// If this master has the key in flight too, its version stays. The owner of a message or a run has already judged
+	// whether that loses anything.
 	current := t.peek(t.keyOfDiverged(o))
-	mayLoseData := isRun || !isMessage
 	isInFlightHere := current != nil && current.inFlight
-	if mayLoseData && isInFlightHere && !bytes.Equal(current.value(), o.value) {
+	if !isMessage && isInFlightHere && !bytes.Equal(current.value(), o.value) {
 		o.isLost = !o.isUnacknowledged
 	}
 }

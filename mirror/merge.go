@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
@@ -57,21 +56,14 @@ func merge(current, diverged []byte) (merged []byte, inFlight bool) {
 
 // mergeRuns chooses between two records of a run, of which theirs is the decoded diverged one. That one is taken only
 // if it is done, and the master has no record. The master's record stands for both if it is done, or has ended in the
-// same way. If both are unfinished, it does so if it lacks only steps, which the master runs itself. Otherwise the
-// result is nil.
+// same way. Otherwise the result is nil.
 func mergeRuns(current, diverged []byte, theirs *Message) (merged []byte, inFlight bool) {
 	if current == nil && theirs.State == Done {
 		return diverged, false
 	}
 
 	ours, err := Unmarshal(current)
-	switch {
-	case err != nil || !ours.Flow():
-	case theirs.State == InFlight:
-		if ours.State == InFlight && codec.HasRequestsOf(ours.Payload, theirs.Payload) {
-			return current, true
-		}
-	case ours.State == Done || ours.State == theirs.State:
+	if err == nil && ours.Flow() && theirs.State != InFlight && (ours.State == Done || ours.State == theirs.State) {
 		return current, false
 	}
 	return nil, false

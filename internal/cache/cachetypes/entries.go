@@ -28,4 +28,9 @@ type Amender interface {
 	MayStoreDetails() bool
 	// CountsAsMessage reports whether the entry with this key is a message, or is or was in flight.
 	CountsAsMessage(key string) bool
+	// IsContested reports whether a former master's version of a message or a run waits for [Owner.WhileIdle]. The
+	// owner then begins no attempt of it, and no effect.
+	IsContested(key string) bool
+	// SetOwner sets the owner of the messages, or that of the runs.
+	SetOwner(ofRuns bool, owner Owner)
 }

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
@@ -20,6 +21,21 @@ func (l *Ledger) SetQuorum(isNeeded bool) { l.hasQuorum.Store(isNeeded) }
 type DeposedStore interface {
 	// Deposed returns the last record that each deposed master had under a key. ok is false if one cannot be read.
 	Deposed(key string) (all []record.Record, ok bool)
+}
+
+// Contested is a [Store] that may replace a record by the version from the other side of a split.
+type Contested interface {
+	// IsContested reports whether the store waits for the end of an attempt to compare the two versions.
+	IsContested(key string) bool
+}
+
+// errContested refuses an effect, because the other side of a split may have completed it.
+var errContested = errors.New("another master has worked on the message during a split; deliver it again")
+
+// isContested reports whether no attempt and no effect of the message with this key may begin.
+func (l *Ledger) isContested(key string) bool {
+	store, ok := l.store.(Contested)
+	return ok && store.IsContested(key)
 }
 
 // deposedWork is what the deposed masters have begun of one message.

@@ -325,6 +325,10 @@ func (s *Session) permitEffect(r *reservation, c *call.Effect) (Answer, error) {
 		}
 	}
 
+	if !c.Nested && l.isContested(r.Key) {
+		return Answer{}, errContested
+	}
+
 	if state := r.beginPart(c); state != "" {
 		return Answer{State: state}, nil
 	}

@@ -34,7 +34,7 @@ func (s *Session) begin(c *call.Begin) (Answer, error) {
 		return Answer{}, err
 	}
 
-	if l.Holds(rec.Key) {
+	if l.Holds(rec.Key) || l.isContested(rec.Key) {
 		return Answer{State: Busy}, nil
 	}
 

@@ -2,7 +2,6 @@ package runs
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -127,40 +126,5 @@ func TestRunThatIsDoneOnTheOtherSideOfASplitStaysDone(t *testing.T) {
 	rec, _, err := b.Read(named("1"))
 	if err != nil || rec.State != flowapi.Done || rec.Pages == 0 {
 		t.Errorf("the run is %+v with the error %v, want it done with its pages", rec, err)
-	}
-}
-
-// The master goes on with its own version of an unfinished run, so a signal that only the other side has is lost.
-func TestSignalOnTheOtherSideOfASplitIsReportedAsLost(t *testing.T) {
-	t.Parallel()
-	reports := make(chan cache.Event, 16)
-	a, b := pair(t, func(cfg *cache.Config) {
-		cfg.CommitsInMemory = true
-		forward := cfg.OnEvent
-		cfg.OnEvent = func(e cache.Event) {
-			forward(e)
-			if e.Type == cache.EventMaybeLost && e.Count > 0 {
-				reports <- e
-			}
-		}
-	})
-	a.start("1")
-
-	term := cache.Reign{Epoch: 2, Instance: b.cache().Instance()}
-	b.must(b.cache().Promote(term))
-	a.must(a.Send(t.Context(), flowapi.Signal{Workflow: "w", ID: "1", Name: "paid", Key: "k"}))
-	a.start("2")
-	a.End()
-	a.cache().Follow(term, b.cache().Addr())
-
-	for range 2 { // Each side reports the loss.
-		select {
-		case e := <-reports:
-			if e.Count != 1 || !strings.Contains(e.Detail, "flow/w/1") {
-				t.Errorf("%d entries are reported with %q, want only the run with the signal", e.Count, e.Detail)
-			}
-		case <-time.After(20 * time.Second):
-			t.Fatal("a side does not report the lost signal")
-		}
 	}
 }

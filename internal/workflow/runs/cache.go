@@ -17,6 +17,7 @@ type Cache interface {
 
 // Entries is the part of cache.Named in which the engine stores its runs.
 type Entries interface {
+	Amender() cachetypes.Amender
 	Blocks() cachetypes.Blocks
 	CanDouble() bool
 	CanGrow(factor int64) bool

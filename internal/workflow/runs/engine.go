@@ -65,6 +65,7 @@ type Engine struct {
 	cfg     Config
 	store   store
 	term    atomic.Pointer[term] // the last term, which may have ended; nil before the first
+	opening sync.Mutex           // keeps a term from beginning while the cache replaces a run; see split.go
 	workers sync.Map             // each *worker by its id
 }
 
@@ -83,11 +84,16 @@ func New(cfg Config) *Engine {
 	}
 
 	s := store{named, get, named.Write, cfg.Cache.HeldOrAlone, cfg.Cache.Archive()}
-	return &Engine{cfg: cfg, store: s}
+	e := &Engine{cfg: cfg, store: s}
+	named.Amender().SetOwner(true, runOwner{e})
+	return e
 }
 
 // Open begins a term. Call it once the cache is writable, and work is allowed.
 func (e *Engine) Open() {
+	e.opening.Lock()
+	defer e.opening.Unlock()
+
 	e.End()
 	t := newTerm(&e.cfg, e.store)
 	e.term.Store(t)

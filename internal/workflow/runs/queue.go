@@ -164,9 +164,12 @@ func (t *term) dispatch(q *queue) {
 			continue
 		}
 
-		if !t.hasRoom(r, 0) {
+		switch {
+		case t.isContested(r):
+			t.sleep(r, time.Now().Add(tickEvery).UnixMilli())
+		case !t.hasRoom(r, 0):
 			t.joinLine(r).heldBack = true
-		} else if t.load(r) {
+		case t.load(r):
 			t.beginAttempt(r, w)
 			_ = t.save(r) // the worker tries again before it sends the task
 		}

@@ -1,0 +1,237 @@
+package runs
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
+)
+
+// Without a quorum, both sides of a split can have worked on one run. The other side's version replaces the master's if
+// it has all the progress of that one, and more. See PROTOCOL.md §10.4.
+
+// runOwner is the [cachetypes.Owner] of the runs.
+type runOwner struct{ *Engine }
+
+// version is a run as one side of a split has it.
+type version struct {
+	*Record
+	side   cachetypes.Side
+	events []Event
+}
+
+// readVersion returns nil unless a side has the run with its whole journal.
+func readVersion(side cachetypes.Side) *version {
+	s := store{get: func(key string) (codec.Envelope, bool) {
+		value := side.Value
+		if key != "" {
+			value = side.Part(key)
+		}
+		envelope, err := codec.Decode(bytes.Clone(value))
+		return envelope, err == nil
+	}}
+
+	rec, _ := s.load("")
+	if rec == nil {
+		return nil
+	}
+	events, err := s.journal(rec)
+	if err != nil || len(events) == 0 {
+		return nil
+	}
+	return &version{rec, side, events}
+}
+
+// progress returns a text for each event that must not be lost. A mere attempt is no progress, and neither is a failure
+// that will be retried. Times are left out, so that the same outcome on both sides counts as one.
+func (v *version) progress() map[string]bool {
+	all := map[string]bool{}
+	var signals inbox
+	keys := map[string]string{} // the key of each signal, by NAME#n
+	retries := 0
+
+	for _, e := range v.events {
+		round := 0 // A retry withdraws failures and cancels, so that they can happen again.
+		switch e.Type {
+		case EventStarted, EventAttempt, EventSleep, EventSuspended, EventInterrupted, EventInDoubt, flowapi.GivenUp:
+			continue
+		case EventSignal:
+			keys[signals.add(e)] = e.Key
+		case EventRecalled:
+			signals.recall(e.Step)
+		case EventRetried:
+			retries++
+			round = retries
+		case EventError, EventCancelling, flowapi.Cancelled, flowapi.Failed:
+			round = retries
+		}
+
+		if e.Signal != "" {
+			e.Key = keys[e.Signal]
+		}
+		if e.Type != EventError || e.Permanent {
+			all[fmt.Sprintf("%d %q", round, []string{e.Type, e.Step, e.Key, e.Signal, e.Error, string(e.Value)})] = true
+		}
+	}
+	return all
+}
+
+// hasAll reports whether the first set contains the second.
+func hasAll(set, subset map[string]bool) bool {
+	for item := range subset {
+		if !set[item] {
+			return false
+		}
+	}
+	return true
+}
+
+// addDoubtsOf records the steps as in doubt that other has begun, and that v does not know. It reports whether there
+// are any.
+func (v *version) addDoubtsOf(other *version) bool {
+	known := map[string]bool{}
+	for _, e := range v.events {
+		known[e.Step] = true
+	}
+	for _, open := range v.Message.Open() {
+		known[open.Name] = true
+	}
+
+	size := len(v.tail)
+	for _, e := range append(Unsettled(other.events), other.takeOpenSteps()...) {
+		if !known[e.Step] {
+			v.add(Event{Type: EventInDoubt, Step: e.Step, Began: e.Began, Call: e.Call})
+		}
+	}
+	return len(v.tail) > size
+}
+
+// verdict returns the verdict that stores v with all its pages.
+func (v *version) verdict() *cachetypes.Verdict {
+	result := new(cachetypes.Verdict)
+	s := store{put: func(_ context.Context, key string, value []byte, inFlight bool) (cachetypes.Pos, error) {
+		result.Writes = append(result.Writes, cachetypes.Write{Key: key, Value: bytes.Clone(value), InFlight: inFlight})
+		return cachetypes.Pos{}, nil
+	}}
+
+	for n := 1; n <= v.Pages; n++ {
+		page, _ := codec.Decode(v.side.Part(pageKey(v.Message.ID, n))) // readVersion has decoded it before.
+		page.State = 0
+		_, _ = s.write(page, v.pinned())
+	}
+	if _, err := s.save(v.Record); err != nil {
+		return &cachetypes.Verdict{IsLost: true}
+	}
+	return result
+}
+
+// Compare implements [cachetypes.Owner].
+func (runOwner) Compare(ours, theirs cachetypes.Side) *cachetypes.Verdict {
+	ownEnvelope, _ := codec.Decode(ours.Value)
+	otherEnvelope, _ := codec.Decode(theirs.Value)
+	isDone := ownEnvelope.State == codec.Done || (ours.IsArchived && otherEnvelope.State == codec.Done)
+	if isDone || otherEnvelope.Kind() != record.Run {
+		return nil
+	}
+
+	own := readVersion(ours)
+	other := readVersion(theirs)
+	if other != nil && ours.IsArchived && len(other.progress()) == 0 {
+		return nil
+	}
+	if own == nil || other == nil {
+		return &cachetypes.Verdict{IsLost: true}
+	}
+
+	// Both sides may have started the run. But if one has removed it and begun again, the two have nothing in common.
+	isBegunAgain := ours.WasRemoved || (ours.IsUnchanged && own.Created != other.Created)
+	isSame := own.OrderKey == other.OrderKey && bytes.Equal(own.events[0].Value, other.events[0].Value)
+	ownProgress := own.progress()
+	otherProgress := other.progress()
+	switch {
+	case !isSame || isBegunAgain:
+		return &cachetypes.Verdict{IsLost: !isSame || !ours.WasRemoved || len(otherProgress) > 0}
+	case hasAll(ownProgress, otherProgress) && own.addDoubtsOf(other):
+		return own.verdict()
+	case hasAll(ownProgress, otherProgress):
+		return &cachetypes.Verdict{}
+	case !hasAll(otherProgress, ownProgress):
+		return &cachetypes.Verdict{IsLost: true}
+	}
+
+	// The run keeps its place in the master's lane, so it takes the turn from no other.
+	other.addDoubtsOf(own)
+	other.Behind = len(other.WaitsFor) > 0 || (other.OrderKey != "" && (own.Behind || !own.pinned()))
+	if own.pinned() {
+		other.Place = own.Place
+	}
+	other.Unsure = 0
+	return other.verdict()
+}
+
+// isContested reports whether a run may begin no attempt and no step, because another version of it has arrived.
+func (t *term) isContested(r *run) bool { return t.store.named.Amender().IsContested(r.key) }
+
+// WhileIdle implements [cachetypes.Owner].
+func (e runOwner) WhileIdle(key string, settle func() bool) {
+	e.opening.Lock()
+	defer e.opening.Unlock()
+
+	t := e.term.Load()
+	if t == nil || t.ctx.Err() != nil { // The next term reads the result from the cache.
+		settle()
+		return
+	}
+	if !t.knowsAllRuns() {
+		return
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.find(key)
+	isBusy := r != nil && (r.attempt != nil || t.save(r) != nil || (r.ended && !r.isGivenUp()))
+	if isBusy || t.checkNoLateStep(key) != nil || !settle() {
+		return
+	}
+
+	if r != nil {
+		t.reload(r)
+	}
+	t.passTurns()
+}
+
+// reload replaces what the term knows of an idle run, because the cache has another version of it now.
+func (t *term) reload(old *run) {
+	if rec, _ := t.store.load(old.key); rec == nil || !rec.pinned() {
+		t.adoptEnd(old)
+		return
+	}
+
+	var pausedUntil time.Time
+	if old.lane != nil {
+		pausedUntil = old.lane.pausedUntil
+	}
+
+	// The queues skip a run that has ended.
+	hasWaiters := !old.ended
+	old.ended = true
+	old.span.leave("the run has gone on at another master")
+	t.drop(old.key)
+	t.adoptAll([]string{old.key})
+
+	r := t.runs[old.key]
+	if r != nil && r.lane != nil {
+		r.lane.pausedUntil = pausedUntil // No import is under way.
+	}
+	if r != nil && hasWaiters && !r.ended {
+		r.end = old.end
+	} else if hasWaiters && old.end != nil {
+		old.end.outcome = flowapi.Outcome{State: flowapi.GivenUp}
+		close(old.end.committed)
+	}
+}
