@@ -50,15 +50,15 @@ type Format struct {
 }
 
 // hasPartPrefix reports whether a key stores a part of another entry, such as a page of a run's journal.
-func (f *Format) hasPartPrefix(key string) bool {
-	return f.PartPrefix != "" && strings.HasPrefix(key, f.PartPrefix)
+func (format *Format) hasPartPrefix(key string) bool {
+	return format.PartPrefix != "" && strings.HasPrefix(key, format.PartPrefix)
 }
 
 // belongsToRun reports whether a key is that of a workflow's run, or of one of its parts.
-func (f *Format) belongsToRun(key string) bool {
-	isRun := f.RunPrefix != "" && strings.HasPrefix(key, f.RunPrefix)
-	return isRun || f.hasPartPrefix(key)
+func (format *Format) belongsToRun(key string) bool {
+	isRun := format.RunPrefix != "" && strings.HasPrefix(key, format.RunPrefix)
+	return isRun || format.hasPartPrefix(key)
 }
 
 // isAwaited is Awaited, or false if that is nil.
-func (f *Format) isAwaited(key string) bool { return f.Awaited != nil && f.Awaited(key) }
+func (format *Format) isAwaited(key string) bool { return format.Awaited != nil && format.Awaited(key) }

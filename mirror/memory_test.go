@@ -234,7 +234,8 @@ func TestEffectWhoseResultDoesNotFitIsNotRepeated(t *testing.T) {
 
 				c.end(a, last)
 				r := a.peek(id)
-				namesCause := r.LacksResult() && strings.Contains(r.Error, `the cache was full after the effect "label"`)
+				const cause = `the cache was full after the effect "label"`
+				namesCause := r.LacksResult() && strings.Contains(r.Error, cause)
 				if r.Stage() != c.want || r.Open || namesCause != (c.want == record.StageGivenUp) {
 					t.Errorf("the message is %v with the error %q, want %v", r.Stage(), r.Error, c.want)
 				}

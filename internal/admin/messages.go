@@ -74,7 +74,7 @@ type MessageQuery struct {
 	// After makes a list begin after this place; see [MessagePage].Next.
 	After Cursor
 
-	// SlowerThanUs selects the messages whose [Message].TookUs is at least this. With Step, the longest try of that step
+	// SlowerThanUs selects messages whose [Message].TookUs is at least this. With Step, the longest try of that step
 	// counts instead. Either field makes a list begin with the slowest message.
 	SlowerThanUs int64
 	Step         string

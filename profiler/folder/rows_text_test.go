@@ -79,7 +79,8 @@ func TestRowInUTF8AmongDeclaredOnesIsRejected(t *testing.T) {
 	})
 	checkRowsCases(t, Format{Encoding: charmap.Windows1250}, []rowsCase{
 		{"Polish", head + "Gdańsk,4\n", []string{first, isMixed}},
-		{"a byte that the encoding lacks", head + "Łódź,4\n", []string{first, "line 3: the row is not in the encoding"}},
+		{"a byte that the encoding lacks", head + "Łódź,4\n",
+			[]string{first, "line 3: the row is not in the encoding"}},
 		{"a correct row gets a remedy", head + "PAM\xc4\x8d,4\n", []string{first, isMixed + "; " + remedy}},
 		{"UTF-8 by chance", head + "SP\xd3\xa3KA,4\nCZ\xca\x8cCI,5\n", []string{first, "SPÓŁKA|4", "CZĘŚCI|5"}},
 	})

@@ -12,7 +12,8 @@ func (d desk) checkRetryThatFailsAgain() {
 	d.confirm("retry")
 	d.see("message-answer", "It may run again")
 
-	const failsAgain = `showMessage({ ...shown, state: "given-up", updated: new Date(Date.now() + 1000).toISOString() })`
+	const failsAgain = `showMessage({ ...shown, state: "given-up",
+		updated: new Date(Date.now() + 1000).toISOString() })`
 	d.expect(failsAgain+`, /^It was retried at .*, and has failed since then\.$/.test(at("message-answer").innerText)`,
 		"true")
 }

@@ -75,7 +75,8 @@ func TestSlaveWatchesTheMasterDie(t *testing.T) {
 		t.Errorf("the slave says %q, want no doubt about a step that runs", page)
 	}
 
-	p.expect("showMessage({ ...shown, maybeRunning: true }), at('message-facts').innerText.includes('possibly running')",
+	p.expect("showMessage({ ...shown, maybeRunning: true }), "+
+		"at('message-facts').innerText.includes('possibly running')",
 		"true")
 
 	a.KillHard()

@@ -42,7 +42,7 @@ func (a *API) dateInterruptions(ctx context.Context, d *admin.MessageDetail) {
 	}
 }
 
-// endOfAttempt returns the end of the term in which an interrupted attempt has run. It returns nil if that is not known,
+// endOfAttempt returns the end of the term in which an interrupted attempt has run. It returns nil if that is unknown,
 // or if the later events show that the attempt has ended before its term, as it does when only its program dies.
 func endOfAttempt(
 	attempt *admin.MessageEvent, lastSeen time.Time, later []admin.MessageEvent, terms []admin.Term,

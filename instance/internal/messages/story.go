@@ -58,7 +58,8 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 			continue
 		case isLast && m.Stage() == record.StageDone:
 			if m.OverruledCancel != 0 {
-				all = append(all, admin.MessageEvent{Type: admin.MessageCancelled, Time: kinds.TimeOf(m.OverruledCancel)})
+				at := kinds.TimeOf(m.OverruledCancel)
+				all = append(all, admin.MessageEvent{Type: admin.MessageCancelled, Time: at})
 			}
 			end.Type = admin.MessageDone
 			end.Time = changed

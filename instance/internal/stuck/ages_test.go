@@ -15,7 +15,8 @@ func oneOf[T any](dice *rand.Rand, values ...T) T { return values[dice.IntN(len(
 func randomMessage(dice *rand.Rand, now time.Time) Message {
 	stage := oneOf(dice, record.StageActive, record.StageActive, record.StageFailed, record.StageGivenUp)
 	m := Message{Record: record.New(record.Delivery, "o-17", "orders", stage), InFlight: stage.IsInFlight()}
-	for _, flag := range []*bool{&m.Runs, &m.Queued, &m.Unconfirmed, &m.Diverged, &m.Open, &m.Resumed, &m.Loose.Exhausted} {
+	flags := []*bool{&m.Runs, &m.Queued, &m.Unconfirmed, &m.Diverged, &m.Open, &m.Resumed, &m.Loose.Exhausted}
+	for _, flag := range flags {
 		*flag = dice.IntN(4) == 0
 	}
 

@@ -326,7 +326,7 @@ func (r *unitRun) run() {
 // finishJobs prevents further jobs from starting, and records which jobs are cut off. The stop timeout of the units
 // begins afterwards.
 func (r *unitRun) finishJobs() {
-	// If the term has ended, inform the driver now. The call that Work.EndTerm has queued would run only after this run.
+	// If the term has ended, inform the driver now. The call that Work.EndTerm has queued would only follow this run.
 	if !r.inTerm.Load() {
 		r.cfg.Driver.EndTerm()
 	}

@@ -71,7 +71,9 @@ const exportBuffer = 64 << 10
 
 // streamEntries sends the entries that export visits. If it stops early, it aborts the chunked response, so that the
 // client cannot mistake a partial export for a complete one.
-func streamEntries(w http.ResponseWriter, r *http.Request, export func(func(string, *cachetypes.Entry) bool) error) error {
+func streamEntries(
+	w http.ResponseWriter, r *http.Request, export func(func(string, *cachetypes.Entry) bool) error,
+) error {
 	out := apihttp.NewJSONStream(w, r)
 	buffer := out.Buffer(exportBuffer)
 

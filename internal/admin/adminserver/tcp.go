@@ -29,7 +29,7 @@ import (
 type TCP struct {
 	// Listen is the address, host:port. With port 0 the system chooses a free port.
 	Listen string
-	// Token permits all requests, and ReaderToken those for the routes that admit a reader. Either may be empty. Without
+	// Token permits all requests, and ReaderToken those for the routes that admit readers. Either may be empty. Without
 	// a token a client reads only the public paths, also on loopback.
 	Token, ReaderToken string
 	// CertFile and KeyFile are the paths of PEM files. The files are read again when they change.

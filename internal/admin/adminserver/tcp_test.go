@@ -303,7 +303,8 @@ func TestWrongTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n := bytes.Count(text, []byte(".sum.Load()")); n != 2 || !bytes.Contains(text, []byte("subtle.ConstantTimeCompare(sum[:], want[:])")) {
+	isConstantTime := bytes.Contains(text, []byte("subtle.ConstantTimeCompare(sum[:], want[:])"))
+	if n := bytes.Count(text, []byte(".sum.Load()")); n != 2 || !isConstantTime {
 		t.Errorf("the token is used in %d places; it is looked for, and compared in constant time, and no more", n)
 	}
 }

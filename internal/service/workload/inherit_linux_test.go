@@ -26,7 +26,8 @@ func testHeir(command string) {
 		panic(err)
 	}
 	own := append(os.Environ(), "LISTEN_FDS=2", "LISTEN_PID="+strconv.Itoa(os.Getpid()), "LISTEN_PIDFDID=1")
-	p, err := startNow(Config{Command: shell(command), Env: own, Stdout: os.Stdout, Stderr: os.Stderr}, Reign{Epoch: 1}, boottime.Now()+time.Hour)
+	cfg := Config{Command: shell(command), Env: own, Stdout: os.Stdout, Stderr: os.Stderr}
+	p, err := startNow(cfg, Reign{Epoch: 1}, boottime.Now()+time.Hour)
 	if err != nil {
 		panic(err)
 	}
