@@ -100,7 +100,7 @@ func TestSlowestMessagesComeFirst(t *testing.T) {
 func TestSlowestOfManyBlocksAgreeWithAWalk(t *testing.T) {
 	m := newMaster(t)
 	for i := range 1000 {
-		m.relay(fmt.Sprint("m", i), time.Second, time.Duration(i*7919%1000+1)*time.Minute)
+		m.relay(fmt.Sprint("m", i), time.Duration(i+1)*time.Second, time.Duration(i*7919%1000+1)*time.Minute)
 	}
 	m.order("other", nil)
 	m.dropTimes("m500")
