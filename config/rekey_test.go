@@ -116,7 +116,8 @@ func TestRereadToken(t *testing.T) {
 	if s, err = Load(source()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.RereadToken(s.TokenFile()); err == nil || !strings.Contains(err.Error(), "failover.admin.token.file") {
+	_, err = s.RereadToken(s.TokenFile())
+	if err == nil || !strings.Contains(err.Error(), "failover.admin.token.file") {
 		t.Errorf("without a file: %v", err)
 	}
 }

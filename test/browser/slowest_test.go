@@ -55,6 +55,7 @@ func (p *page) checkTwoClicksFromTheSpike(t *testing.T, master string) {
 
 	// The first click lists the slow messages of one minute, and the second those of all minutes.
 	p.size(1280, "light")
+	p.eval("takeTurn('profile'), nextProfile = Infinity") // The axis must not grow between aiming and clicking.
 	const spike = "intervalsOf(chosenRow()).find((interval) => interval.slowest === 'p-980')"
 	p.clickPicture("time-picture", "(({ from, to }) => percentOf((from + to) / 2) / 100)("+spike+")")
 	p.see("found-scope", "The slowest was p-980.")

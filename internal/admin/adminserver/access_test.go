@@ -107,7 +107,8 @@ func (messagesWithValues) Show(context.Context, admin.MessageRef, bool) (admin.M
 func TestReaderGetsNoValuesAndNoArguments(t *testing.T) {
 	node := newFakeNode()
 	node.status.Workload = &admin.Workload{Command: []string{"/bin/shop", "--password=private"}}
-	s := serveTCP(t, Config{Node: node, Messages: messagesWithValues{}}, TCP{Token: token, ReaderToken: readerToken}, nil)
+	cfg := Config{Node: node, Messages: messagesWithValues{}}
+	s := serveTCP(t, cfg, TCP{Token: token, ReaderToken: readerToken}, nil)
 
 	for path, want := range map[string]string{"/v1/messages/show?id=1": `"ship"`, "/v1/status": `"readOnly"`} {
 		_, answer := s.do("GET", path, "", readerBearer)

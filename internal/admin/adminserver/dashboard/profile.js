@@ -135,7 +135,8 @@ function drawMasters() {
 
 function drawPictures(row) {
   const intervals = intervalsOf(row);
-  const [runs, failures] = ["runs", "failures"].map((name) => intervals.map((_, i) => perMinute(intervals, i, name)));
+  const runs = intervals.map((_, i) => perMinute(intervals, i, "runs"));
+  const failures = intervals.map((interval, i) => interval.failures && perMinute(intervals, i, "failures"));
   const rates = rateScale(runs);
   drawScale("rate", rates, rateOf);
   drawPath("runs-path", intervals.slice(0, -1), runs, rates);
@@ -252,7 +253,8 @@ function countCells(row, period) {
   if (row.step && !isStep(row)) return ["", "", "", "", ""];
   const some = (n) => n ? n.toLocaleString() : "";
   const failed = row.failures ? make("span", "bad", linkTo(some(row.failures), failedAddress(row, period))) : "";
-  return [row.runs.toLocaleString(), row.perMinute ? rateOf(row.perMinute) : "", failed, some(row.duplicates), some(row.open)];
+  const rate = row.perMinute ? rateOf(row.perMinute) : "";
+  return [row.runs.toLocaleString(), rate, failed, some(row.duplicates), some(row.open)];
 }
 
 // timeCells returns the cells of a row from P50 to Slowest.
