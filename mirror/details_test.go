@@ -155,6 +155,50 @@ func TestSuccessorStripsWhatItsPredecessorHasStored(t *testing.T) {
 	})
 }
 
+// The newest messages keep their details, so their record numbers are lower than those of the stripped ones.
+func TestLoadedCopyEvictsStrippedMessagesBeforeNewerOnes(t *testing.T) {
+	onDisk := func(cfg *cache.Config) {
+		dir := cfg.Dir
+		smallestCache(0)(cfg)
+		cfg.Dir = dir
+	}
+
+	for name, load := range map[string]func(c *tinyCluster, a *tinyNode) *tinyNode{
+		"from its file": func(c *tinyCluster, a *tinyNode) *tinyNode {
+			a.stop()
+			return c.start("a")
+		},
+		"from a snapshot": func(c *tinyCluster, a *tinyNode) *tinyNode {
+			b := c.start("b")
+			c.follow(a)
+			time.Sleep(3 * time.Second)
+			return b
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withTinyMaster(t, onDisk, func(t *testing.T, c *tinyCluster, a *tinyNode) {
+				const orders = 4000
+				a.deliverMany("o-", orders, record.MaxLabels, 200)
+				for i := range 200 {
+					time.Sleep(10 * time.Millisecond)
+					_, err := a.mirror.named.Write(t.Context(), fmt.Sprint("own/", i), make([]byte, 20_000), false)
+					succeeds(t, err)
+				}
+				time.Sleep(3 * time.Second)
+
+				loaded := c.elect(load(c, a))
+				loaded.deliverMany("later-", 1000, record.MaxLabels, 200)
+				_, hasOldest := loaded.mirror.named.PeekMessage("o-0")
+				_, hasNewest := loaded.mirror.named.PeekMessage(fmt.Sprint("o-", orders-1))
+				if hasOldest || !hasNewest {
+					t.Errorf("the oldest order is stored: %v, and the newest: %v; want only the newest",
+						hasOldest, hasNewest)
+				}
+			})
+		})
+	}
+}
+
 func TestAmendedMessageKeepsItsAgeAndItsTurnOnEachCopy(t *testing.T) {
 	few := func(cfg *cache.Config) { cfg.Caches[0].MaxEntries = 4 }
 	withTinyMaster(t, few, func(t *testing.T, c *tinyCluster, a *tinyNode) {
