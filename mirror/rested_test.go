@@ -5,6 +5,9 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 )
 
 func TestTidyingKeepsTheTimeOfTheLastChangeInNoMoreBytes(t *testing.T) {
@@ -53,6 +56,28 @@ func TestAcknowledgedMessageKeepsItsRestUntilItsNextDelivery(t *testing.T) {
 		_ = a.ship("o-17", io.EOF)
 		if got := rested(); got >= time.Second {
 			t.Errorf("after a delivery it has rested for %v, want about 0s", got)
+		}
+	})
+}
+
+// The status reports the message of a dead worker by its age.
+func TestSuspendedDeliveryKeepsItsAge(t *testing.T) {
+	withTinyMaster(t, nil, func(t *testing.T, _ *tinyCluster, a *tinyNode) {
+		session := a.mirror.ledger.NewSession()
+		defer session.Close()
+		_, err := session.Call(&call.Begin{Delivery: 1, Workflow: "orders", Message: "o-17"})
+		succeeds(t, err)
+
+		time.Sleep(10 * time.Second)
+		session.Suspend(1, "silent")
+
+		r := (&ledgerStore{mirror: a.mirror}).Peek("o-17")
+		story := codec.StoryOf(&r)
+		if cause := story.Last().Error; r.Age < 9*time.Second || cause != "silent" {
+			t.Errorf("the message has the age %v and the cause %q, want 10s and silent", r.Age, cause)
+		}
+		if !session.Revive(1) {
+			t.Error("the delivery cannot be revived")
 		}
 	})
 }

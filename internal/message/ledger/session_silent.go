@@ -19,9 +19,13 @@ func (s *Session) Suspend(number uint64, why string) {
 	}
 
 	r.noteAttemptEnd(time.Now().UnixMilli(), why)
-	r.Tidied = true // The message has made no progress.
-	_ = l.save(r)   // If the record is missing, the delivery cannot be revived.
+
+	// The message has made no progress, and the status counts from its last change.
+	r.Tidied = true
+	r.KeepsAge = !r.unsaved && r.saveErr == nil
+	_ = l.save(r) // If the record is missing, the delivery cannot be revived.
 	r.Tidied = false
+	r.KeepsAge = false
 	r.Began = l.store.Peek(r.Key).Began
 
 	// The failure counts now, because the metrics must show a dead program. A revived delivery counts again at its end.

@@ -60,7 +60,7 @@ type Record struct {
 	// then adds the time since the previous write to Journal.Rested.
 	Tidied bool
 	// KeepsAge asks the store to leave the age and the expiry of the record as they are in the next write, which
-	// changes only its journal. If the store cannot do that, Tidied applies.
+	// changes only its journal and its story. If the store cannot do that, Tidied applies.
 	KeepsAge bool
 	// Overdraws asks the store to accept the next write even if its memory is full. The record is in flight, and has
 	// grown only slightly.
