@@ -2,6 +2,7 @@ package work
 
 import (
 	"errors"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -121,6 +122,7 @@ func TestStepsEndBeforeTheSignal(t *testing.T) {
 				time.AfterFunc(tt.step, func() { close(ended) })
 				w.cfg.AwaitSteps = func() <-chan struct{} { return ended }
 				w.cfg.WatchSteps = func() func() bool { return func() bool { return time.Since(began) < tt.step } }
+				w.cfg.AwaitsSignal = func() bool { return false }
 				w.cfg.TimedOut = func(string, time.Duration) { reported = true }
 				w.end(true)
 				if tt.lost > 0 {
@@ -135,6 +137,18 @@ func TestStepsEndBeforeTheSignal(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestAdviceForAStepNamesTheWaitForTheSignal(t *testing.T) {
+	for _, isAwaited := range []bool{false, true} {
+		w, _ := stubbornCommand(t)
+		w.cfg.AwaitsSignal = func() bool { return isAwaited }
+
+		remedy := w.remedyForStep()
+		if strings.Contains(remedy, "waits for the stop signal") != isAwaited {
+			t.Errorf("if the signal is awaited (%v), the remedy is %q", isAwaited, remedy)
+		}
 	}
 }
 

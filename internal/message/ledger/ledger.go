@@ -121,6 +121,8 @@ type Ledger struct {
 	grace     time.Duration
 	// commandSignalledBy is the time by which the supervised command will have received the planned stop's signal.
 	commandSignalledBy time.Time
+	// isSignalAwaited says that a refused delivery waits for that signal.
+	isSignalAwaited bool
 	// unrecordedWork counts the calls of call.Work that have not ended, such as requests without an idempotency key.
 	// The stop waits for them until awaitWorkUntil.
 	unrecordedWork int
@@ -159,6 +161,7 @@ func (l *Ledger) Open() {
 	defer l.store.Unlock()
 
 	l.stopping = false
+	l.isSignalAwaited = false
 	l.room = room{}
 	l.index.reset()
 	l.term.Or(1) // an odd number means that a term is in progress

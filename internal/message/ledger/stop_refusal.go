@@ -45,12 +45,20 @@ func (l *Ledger) awaitSignal() error {
 	for began := time.Now(); time.Since(began) < maxSignalWait; time.Sleep(stopPoll) {
 		l.store.Lock()
 		pending := l.stopping && time.Now().Before(l.commandSignalledBy)
+		l.isSignalAwaited = pending
 		l.store.Unlock()
 		if !pending || l.leaseLeft(l.term.Load()) == 0 {
 			return nil
 		}
 	}
 	return ErrBeforeSignal
+}
+
+// IsSignalAwaited reports whether a delivery that the planned stop has refused waits for the signal to stop.
+func (l *Ledger) IsSignalAwaited() bool {
+	l.store.Lock()
+	defer l.store.Unlock()
+	return l.isSignalAwaited
 }
 
 // StopSignal lets any number of refused deliveries share one wait for the program's signal to stop.
