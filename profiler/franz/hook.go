@@ -115,7 +115,10 @@ func (h *hook) OnProduceRecordBuffered(r *kgo.Record) {
 	ctx := adapter.WithoutProducerCheck(cmp.Or(handler, r.Context))
 	ctx, pending.span, pending.refusal = h.step.Begin(ctx, "")
 	if handler != nil {
-		ctx = context.WithoutCancel(r.Context) // It keeps the record's trace, and may be that of an earlier effect.
+		ctx = r.Context // It has the record's trace, and may have a timeout.
+		if ctx.Err() != nil {
+			ctx = context.WithoutCancel(ctx) // An earlier effect has left it in the record.
+		}
 	}
 	r.Context = context.WithValue(ctx, pendingRecordKey{}, pending)
 

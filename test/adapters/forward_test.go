@@ -202,6 +202,23 @@ func TestForwardedRecordOutlivesTheContextOfAnEarlierEffect(t *testing.T) {
 	})
 }
 
+func TestTimeoutInTheContextOfAForwardedRecordHolds(t *testing.T) {
+	r := newRelay(t, nil)
+	out := r.hookedClient(kgo.UnknownTopicRetries(-1), kgo.RecordDeliveryTimeout(3*time.Second))
+	r.consume(func(ctx context.Context, order *kgo.Record) error {
+		limited, cancel := context.WithCancel(ctx)
+		outcome := make(chan error, 1)
+		order.Topic, order.Context = "missing", limited
+		out.Produce(ctx, order, func(_ *kgo.Record, err error) { outcome <- err })
+		cancel()
+
+		if err := <-outcome; !errors.Is(err, context.Canceled) {
+			return fmt.Errorf("the record gives %w, want the end of its context", err)
+		}
+		return nil
+	})
+}
+
 func TestHandlerWaitsForARecordThatItForwardsItself(t *testing.T) {
 	withAndWithoutKotel(t, func(r *relay) {
 		r.consume(func(ctx context.Context, order *kgo.Record) error {
