@@ -69,6 +69,7 @@ type consumedKey struct{}
 
 // markAsConsumed ties a record to its handler until unmark is called, because a hook does not see the context of
 // Produce if the record has its own. A nil context stays nil, so that the client still takes that of Produce.
+// Otherwise a record would fail the effects beside its own, and no later message could wait for a copy that was kept.
 func markAsConsumed(handler context.Context, r *kgo.Record) (unmark func()) {
 	if r.Context != nil {
 		r.Context = context.WithValue(r.Context, consumedKey{}, r) // This leads from a copy to r.

@@ -304,6 +304,23 @@ func TestRecordThatIsKeptBeyondItsHandlerIsStillSent(t *testing.T) {
 	})
 }
 
+func TestEffectWaitsForCopiesFromEarlierMessages(t *testing.T) {
+	r := newRelay(t, nil)
+	var batch []*kgo.Record
+	r.consume(func(ctx context.Context, order *kgo.Record) error {
+		if order.Offset < relayedOrders-1 {
+			batch = append(batch, new(*order))
+			return nil
+		}
+		return asEffect(ctx, "invoice", func(ctx context.Context) {
+			for _, kept := range batch {
+				r.produce(ctx, kept, "invoices")
+			}
+		})
+	})
+	r.wantRecords("invoices", relayedOrders-1)
+}
+
 func TestRunningEffectForwardsDuringAPlannedStop(t *testing.T) {
 	withAndWithoutKotel(t, func(r *relay) {
 		r.consume(func(ctx context.Context, order *kgo.Record) error {
