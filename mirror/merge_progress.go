@@ -51,13 +51,24 @@ func (messageOwner) Compare(ours, theirs cachetypes.Side) *cachetypes.Verdict {
 		}
 		return verdictFor(&b, &own)
 	case lacksProgress:
-		return &cachetypes.Verdict{IsLost: true}
+		return &cachetypes.Verdict{Writes: completionsToAdd(ours, &own, &other), IsLost: true}
 	case isComparable && a.AddDoubtsOf(&b):
 		return verdictFor(&a, &other)
 	case isComparable && !b.HasProgressOf(&a):
-		return &cachetypes.Verdict{}
+		return &cachetypes.Verdict{Writes: completionsToAdd(ours, &own, &other)}
 	}
 	return nil
+}
+
+// completionsToAdd returns the write that keeps the master's version, if only the other one knows of a workflow that
+// has completed the message.
+func completionsToAdd(ours cachetypes.Side, own, other *Message) []cachetypes.Write {
+	if ours.IsArchived || delivery.Differ(own.Stamp, other.Stamp) || len(own.missingCompletions(other)) == 0 {
+		return nil
+	}
+
+	value, inFlight := own.withCompletionsOf(other, ours.Value)
+	return []cachetypes.Write{{Key: own.ID, Value: value, InFlight: inFlight}}
 }
 
 // verdictFor returns the verdict that stores the winner, with the workflows that have completed the loser.
