@@ -30,7 +30,7 @@ type Contested interface {
 }
 
 // errContested refuses an effect, because the other side of a split may have completed it.
-var errContested = errors.New("another master has worked on the message during a split; deliver it again")
+var errContested = errors.New("another master has worked on the message during a split")
 
 // isContested reports whether no attempt and no effect of the message with this key may begin.
 func (l *Ledger) isContested(key string) bool {
