@@ -168,3 +168,38 @@ func TestMasterThatDoesNotWorkYetAdoptsASignal(t *testing.T) {
 		}
 	})
 }
+
+func TestAdoptedSignalWakesTheRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newSplitPair(t, 100)
+		a, b := p.sides[0], p.sides[1]
+		for _, s := range p.sides {
+			s.workflows = []flow.Definition{flow.Define("w", func(ctx context.Context, _ any) (bool, error) {
+				if _, err := flow.Signal[bool]("paid").Receive(ctx, 24*time.Hour); err != nil {
+					return false, err
+				}
+				ship := func(context.Context) (bool, error) {
+					if s == a {
+						return false, errDown
+					}
+					return true, nil
+				}
+				return flow.Step(ctx, "ship", ship, flow.Attempts(1000), flow.Backoff(5*time.Second))
+			})}
+		}
+
+		p.follow(b, a, p.promote(a))
+		p.must(a.engine.Start(t.Context(), named("1")))
+		time.Sleep(10 * time.Second)
+		term := p.split()
+		paid := flowapi.Signal{Workflow: "w", ID: "1", Name: "paid", Key: "k", Value: []byte("true")}
+		p.must(a.engine.Send(t.Context(), paid))
+		time.Sleep(time.Second)
+		p.heal(term)
+
+		p.wantLost()
+		if rec, _ := b.engine.store.load("flow/w/1"); rec.State != flowapi.Done {
+			t.Errorf("the run is %s, want it done", rec.State)
+		}
+	})
+}
