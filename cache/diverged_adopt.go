@@ -53,26 +53,33 @@ func (c *divergedAdopter) addPendingDiverged(all []*divergedEntry, pause func() 
 }
 
 // sortedPendingDiverged returns the pending diverged entries in the order of their records, so that the oldest are
-// evicted first. The notes of the archive come before all others. It releases the mutex while it sorts.
+// evicted first. The notes of the archive come before all others. Without a quorum the parts of runs come next, because
+// a run is compared with its parts, and those of a finished run are written after it. It releases the mutex while it
+// sorts.
 func (c *divergedAdopter) sortedPendingDiverged() []*divergedEntry {
 	type ranked struct {
-		rank  uint64
+		group int
 		entry *divergedEntry
 	}
 
 	all := make([]ranked, 0, len(c.pendingDiverged))
 	for _, o := range c.pendingDiverged {
-		if o.isArchiveNote() {
+		switch {
+		case o.isArchiveNote():
 			all = append(all, ranked{0, o})
-		} else {
-			all = append(all, ranked{o.originalRecord + 1, o})
+		case !c.cfg.Quorum && c.cfg.Format.hasPartPrefix(o.key):
+			all = append(all, ranked{1, o})
+		default:
+			all = append(all, ranked{2, o})
 		}
 		c.yieldLock(uint32(len(all)))
 	}
 
 	c.mu.Unlock()
 	defer c.mu.Lock()
-	slices.SortFunc(all, func(a, b ranked) int { return cmp.Compare(a.rank, b.rank) })
+	slices.SortFunc(all, func(a, b ranked) int {
+		return cmp.Or(cmp.Compare(a.group, b.group), cmp.Compare(a.entry.originalRecord, b.entry.originalRecord))
+	})
 
 	sorted := make([]*divergedEntry, len(all))
 	for i, r := range all {

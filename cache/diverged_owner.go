@@ -98,7 +98,7 @@ func valueOrNil(e *entry) []byte {
 }
 
 // partOf returns the value that a part has had in the log of o, or nil if that is unknown. A former master sends the
-// parts that differ from this master's, and those in flight come before the record that refers to them.
+// parts that differ from this master's, and they come before the record that refers to them.
 func (c *divergedAdopter) partOf(t *table, o *divergedEntry, key string) []byte {
 	fork := c.local.forks[o.term]
 	current := t.peek(t.messageKey(key))
@@ -108,7 +108,7 @@ func (c *divergedAdopter) partOf(t *table, o *divergedEntry, key string) []byte 
 			continue
 		}
 
-		// The value of a finished part is not kept. It is the master's if that is from before the fork, or was adopted.
+		// A settled part has no value. It is the master's if that is from before the fork, or was adopted.
 		written := current.version().Seq
 		if !part.dropped || (written > fork.lastCommonRecord && written != part.appliedAsRecord) {
 			return part.value

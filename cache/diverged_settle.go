@@ -81,10 +81,12 @@ func (c *divergedAdopter) settleFinished(t *table, o *divergedEntry) (mustList b
 	isMessage := t.encodesMessage(o.key, o.value)
 	isPart := c.cfg.Format.hasPartPrefix(o.key)
 
-	// A part stays in flight for as long as its run needs it, and that run may be this master's version.
-	isNeededPart := isPart && current != nil && current.inFlight
-	isAbsentMessage := isMessage && current == nil
-	if isNeededPart || (isAbsentMessage && c.wouldBeForgotten(t, o)) {
+	// A part stays in flight for as long as its run needs it, and that run may be this master's version. If both sides
+	// have written the part, the other version of the run can only be compared with o.
+	if isPart && current != nil && current.inFlight {
+		return c.historyOf(t, o) == keyChanged
+	}
+	if isMessage && current == nil && c.wouldBeForgotten(t, o) {
 		return false
 	}
 

@@ -280,19 +280,17 @@ func (m *splitModel) work(s *splitSide, orders, runs []string, rarity int) {
 			continue
 		}
 
-		// A run must not end after both sides have written a page, because its version could then not be compared.
-		mayEnd := id != "late-page"
 		breakOne("flow/w/"+id, "ship", "mail", "refund")
 		if m.rng.IntN(4) > 0 {
 			m.signal(s, id, "paid")
 		}
-		if m.rng.IntN(3) == 0 && mayEnd {
+		if m.rng.IntN(3) == 0 {
 			m.signal(s, id, "delivered")
 		}
 
 		time.Sleep(time.Second)
 		m.retryNow(s, id)
-		if m.rng.IntN(5) == 0 && mayEnd {
+		if m.rng.IntN(5) == 0 {
 			c, err := s.engine.CancelOnce(m.t.Context(), named(id))
 			m.must(err)
 			if c.Cancelled {

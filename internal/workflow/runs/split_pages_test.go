@@ -1,0 +1,89 @@
+package runs
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/flow"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
+)
+
+// The master is cut off from the receiver, and fills a page with its errors. The other side charges meanwhile, and
+// writes a page with the same number.
+func TestRunIsAdoptedWithItsOwnPages(t *testing.T) {
+	defer slog.SetDefault(slog.Default())
+	slog.SetDefault(slog.New(slog.DiscardHandler))
+
+	for name, tt := range map[string]struct {
+		runs, resultSize int
+		endsThere        bool
+		failure          string
+	}{
+		"it goes on":    {1, pageThreshold, false, strings.Repeat("e", pageThreshold)},
+		"it is done":    {1, pageThreshold, true, strings.Repeat("e", pageThreshold)},
+		"many are done": {20, 60 << 10, true, "down"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newSplitPair(t, 1000)
+				a, b := p.sides[0], p.sides[1]
+				var isHealed atomic.Bool
+				var repeats atomic.Int32
+				for _, s := range p.sides {
+					charge := func(context.Context) (string, error) {
+						if isHealed.Load() {
+							repeats.Add(1)
+						} else if s == b {
+							return "", fmt.Errorf("%w: %s", errDown, tt.failure)
+						}
+						return strings.Repeat("x", tt.resultSize), nil
+					}
+					s.workflows = []flow.Definition{flow.Define("w", func(ctx context.Context, _ any) (int, error) {
+						retries := []flow.StepOption{flow.Attempts(1000), flow.Backoff(2 * time.Second)}
+						receipt, err := flow.Step(ctx, "charge", charge, retries...)
+						if err == nil && !tt.endsThere {
+							_, err = flow.Signal[bool]("paid").Receive(ctx, 24*time.Hour)
+						}
+						return len(receipt), err
+					})}
+				}
+
+				p.follow(b, a, p.promote(a))
+				term := p.split()
+				for i := range tt.runs {
+					p.must(a.engine.Start(t.Context(), named(fmt.Sprint(i))))
+					p.must(b.engine.Start(t.Context(), named(fmt.Sprint(i))))
+				}
+				time.Sleep(20 * time.Second)
+				if rec, _ := b.engine.store.load(keyOf(named("0"))); tt.runs == 1 && rec.Pages == 0 {
+					t.Fatal("the master's run has no page, want at least one")
+				}
+
+				p.heal(term)
+				isHealed.Store(true)
+				p.wantLost()
+
+				for i := range tt.runs {
+					id := fmt.Sprint(i)
+					if !tt.endsThere {
+						paid := flowapi.Signal{Workflow: "w", ID: id, Name: "paid", Key: "k", Value: []byte("true")}
+						p.must(b.engine.Send(t.Context(), paid))
+					}
+
+					outcome, err := b.engine.Wait(t.Context(), named(id))
+					p.must(err)
+					if string(outcome.Result) != fmt.Sprint(tt.resultSize) || repeats.Load() > 0 {
+						t.Fatalf("the run %s ends as %+v after %d repeated charges, want the result %d and none",
+							id, outcome, repeats.Load(), tt.resultSize)
+					}
+				}
+			})
+		})
+	}
+}
