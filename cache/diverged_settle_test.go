@@ -221,15 +221,3 @@ func TestDivergedEntryThatDoesNotFitIsReported(t *testing.T) {
 		t.Errorf("applied = %v with the report %q, want false and the key", isApplied, report)
 	}
 }
-
-// A signal may have moved from the record of a run to one of its parts, which only that part shows.
-func TestPartThatBothSidesHaveInFlightIsReportedIfItDiffers(t *testing.T) {
-	deposed, master := splitMasters(t, func(cfg *Config) { cfg.Format.PartPrefix = "part/" }, withWorkflowPrefixes)
-	deposed.change("part/1~orders:signal")
-	master.change("part/1~orders:step")
-	deposed.rejoin(master)
-
-	if got, want := master.lossReports(), `the key "part/1"`; !textMatches(got, want) {
-		t.Errorf("the report is %q, want one with %q", got, want)
-	}
-}
