@@ -203,3 +203,28 @@ func TestRunsAreSelectedByTheirTimes(t *testing.T) {
 		t.Errorf("the step took %d µs, want %d", got.StepTookUs, longest)
 	}
 }
+
+// The profile counts each end of a run that is no success as failed, and links that figure to this list.
+func TestRunThatHasNotSucceededStaysListedAfterARetry(t *testing.T) {
+	m := newMaster(t)
+	tasks := m.work()
+	failed := admin.MessageQuery{FailedAttempt: true}
+
+	m.start("w", "r")
+	task := <-tasks
+	_, err := m.engine.Report(t.Context(), flowapi.Report{Attempt: task.Attempt, Op: flowapi.OpGiveUp, Error: "no"})
+	m.must(err)
+	m.wantListed(failed, "r")
+
+	_, err = m.Retry(t.Context(), admin.MessageRef{Workflow: "w", ID: "r"})
+	m.must(err)
+	m.wantListed(failed, "r")
+
+	m.start("w", "cancelled")
+	m.wantListed(failed, "r")
+	_, err = m.Cancel(t.Context(), admin.MessageRef{Workflow: "w", ID: "cancelled"})
+	m.must(err)
+
+	failed.Search = "cancelled"
+	m.wantListed(failed, "cancelled")
+}

@@ -18,7 +18,12 @@ func (k Runs) ReadTimes(m *kinds.Entry, t *kinds.Times) {
 	t.Lacks.Steps = len(journal) == 0
 	t.Lacks.Failures = t.Lacks.Steps
 
-	for e := range journal.StepEnds {
+	for e := range journal.Outcomes {
+		if e.Type != runs.EventCompleted && e.Type != runs.EventError { // The run may have been retried after this end.
+			t.Tries = append(t.Tries, kinds.Try{EndedMs: e.At, HasFailed: true})
+			continue
+		}
+
 		hasFailed := e.Type == runs.EventError
 		if hasFailed && codec.RunReasonOf(e.Error) == record.RunCancelled { // A cancel is raised in place of the step.
 			continue
@@ -36,6 +41,6 @@ func tryOfRun(m *kinds.Entry) (_ kinds.Try, hasEnded bool) {
 		return kinds.Try{}, false
 	}
 
-	hasFailed := state == admin.MessageFailed || state == admin.MessageGivenUp
+	hasFailed := state != admin.MessageDone // The profile counts a cancelled run as failed too.
 	return kinds.Try{EndedMs: m.Updated, TookUs: max(1, (m.Updated-created)*1000), HasFailed: hasFailed}, true
 }

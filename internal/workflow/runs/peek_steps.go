@@ -3,15 +3,21 @@ package runs
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"strconv"
+
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
-// StepEnds yields the events of the types EventCompleted and EventError. The former may lack all fields but Type, At,
-// Step and TookUs.
-func (l Lines) StepEnds(yield func(Event) bool) {
+// outcomeTypes has the types of the events that end a try of a step, or end a run without success.
+var outcomeTypes = []string{EventCompleted, EventError, flowapi.Failed, flowapi.GivenUp, flowapi.Cancelled}
+
+// Outcomes yields the events that have one of the outcomeTypes. Those of the type EventCompleted may lack all fields
+// but Type, At, Step and TookUs.
+func (l Lines) Outcomes(yield func(Event) bool) {
 	for line := range bytes.Lines(l) {
 		e, ok := peekCompleted(line)
-		if !ok && (hasType(line, EventCompleted) || hasType(line, EventError)) {
+		if !ok && slices.ContainsFunc(outcomeTypes, func(name string) bool { return hasType(line, name) }) {
 			var whole Event
 			ok = json.Unmarshal(line, &whole) == nil
 			e = whole
