@@ -53,6 +53,10 @@ func TestEffectIsInDoubtOnlyOnceItsMasterIsGone(t *testing.T) {
 
 	p.see("found-note", "Only the master's page")
 
+	// The master stays, but has said that nobody works on the message, as it does after the death of its program.
+	p.expect(`drawFound({ ...found, messages: found.messages.map((m) => ({ ...m, todo: undefined })) }),
+		at("found").innerText.includes("in doubt: ship")`, "true")
+
 	a.Signal(syscall.SIGKILL)
 	p.see("found", "awaits next delivery")
 	p.see("found", "in doubt: ship")

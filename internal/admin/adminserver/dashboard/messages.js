@@ -11,9 +11,8 @@ const todo = {
 };
 const todoOf = (m) => m.delivered && m.todo === "repeat" ? "awaits next delivery" : todo[m.todo] ?? m.todo ?? "";
 
-// isUnderWay reports whether the master works on a message. A slave gives no advice, and knows only whether the last
-// attempt began on the present master.
-const isUnderWay = (m, copy) => copy ? m.inFlight && copy.connected && m.instance === copy.of : m.todo === "wait";
+// isUnderWay reports whether the master works on a message, or may do so. A run that is running goes on by itself.
+const isUnderWay = (m) => m.todo === "wait" || m.maybeRunning || m.state === "running";
 
 const idOf = (m) => visible(m.id) + (m.idEncoding ? " (base64)" : "");
 const kinds = {
@@ -47,11 +46,11 @@ function labelsOf({ labels }) {
 }
 
 // remarkOf returns what is wrong with a message in a list.
-const remarkOf = (m, copy) => [
+const remarkOf = (m) => [
   m.unfinished,
   m.behind && "behind " + m.behind + (m.orderKey ? ", order key " + m.orderKey : ""),
   m.repeated && "repeated: " + m.repeated.join(", "),
-  m.doubt && (m.failedStep || !(m.maybeRunning || isUnderWay(m, copy))) && "in doubt: " + m.doubt.join(", "),
+  m.doubt && (m.failedStep || !isUnderWay(m)) && "in doubt: " + m.doubt.join(", "),
   errorOf(m).split("\n")[0],
 ].filter((part) => part).join("; ");
 
@@ -113,7 +112,7 @@ function drawFound(page) {
     messageLink(idOf(m), m.key, m.idEncoding, m.workflow), stateOf(m.maybeRunning ? "possibly running" : m.phase || m.state),
     visible(m.workflow), visible(m.failedStep || m.step),
     clock(m.updated), stepTime(m.tookUs ?? null), stepTime(m.stepTookUs ?? null),
-    labelsOf(m), partsOf(m), todoOf(m), visible(remarkOf(m, page.copy)),
+    labelsOf(m), partsOf(m), todoOf(m), visible(remarkOf(m)),
   ]));
   at("found-table").hidden = !messages.length;
   draw("found-note", ...page ? foundNote(page) : []);
