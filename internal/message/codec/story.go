@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"slices"
@@ -35,6 +36,22 @@ const (
 
 var actOutcomes = [actOutcomeMask + 1]record.Outcome{
 	"", record.Failed, record.Completed, record.Permanent, record.Skipped,
+}
+
+// FirstBegan returns when the oldest attempt of [StoryOf] began, or the last one if the story lacks that time. Each
+// poll calls it for all due messages, so it decodes only the story's first numbers.
+func FirstBegan(r *record.Record) int64 {
+	story := reader{rest: r.EncodedStory}
+	attempts := story.count()
+	number := story.number()
+	began := int64(story.number())
+
+	// The record has the time of the last attempt.
+	isLast := attempts == 1 && number == uint64(r.Attempts)
+	if attempts == 0 || isLast || story.damaged {
+		return r.Began
+	}
+	return cmp.Or(began, r.Began)
 }
 
 // StoryOf returns the history of a message's attempts.

@@ -83,9 +83,7 @@ func dueOf(r *record.Record) Due {
 	due := Due{ID: r.ID, Suspect: r.Open && r.Crashes > 0}
 
 	if r.Since == 0 { // An operator has retried the message.
-		for _, a := range codec.StoryOf(r).Attempts {
-			due.FirstMs = cmp.Or(due.FirstMs, a.Began)
-		}
+		due.FirstMs = codec.FirstBegan(r)
 	}
 	return due
 }
