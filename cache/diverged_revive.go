@@ -79,14 +79,14 @@ func (c *divergedAdopter) reviveDiverged(t *table, o *divergedEntry) {
 
 	key := t.keyOfDiverged(o)
 	current := t.peek(key)
-	if c.mergeDiverged(t, o) {
+	if !o.isEmptied && c.mergeDiverged(t, o) {
 		return
 	}
 	if current != nil && current.inFlight {
 		return
 	}
 
-	if c.wasCompleted(t, o) {
+	if o.isEmptied || c.wasCompleted(t, o) {
 		c.dropDivergedInFlight(t, o.key)
 		return
 	}

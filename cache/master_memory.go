@@ -9,8 +9,8 @@ const (
 	growthShareDivisor = 16
 	// detailShareDivisor gives the share that the details of messages keep when memory is short.
 	detailShareDivisor = 20
-	// divergedShareDivisor gives the share that finished diverged entries keep when memory is short, as far as the
-	// user's own entries leave it unused.
+	// divergedShareDivisor gives the share that diverged entries keep when memory is short, as far as the user's own
+	// entries and those in flight leave it unused.
 	divergedShareDivisor = 4
 )
 
@@ -44,7 +44,7 @@ func (c *master) freeMemory() bool {
 	switch {
 	case isShort && hasMessages && c.spareDetails(all) > 0 && c.stripNext(messages):
 		return true
-	case isShort && all.finishedDiverged > c.divergedShare(all) && c.evictDiverged():
+	case isShort && all.evictableDiverged > c.divergedShare(all) && c.shrinkDiverged():
 		return true
 	case isShort && hasMessages && c.owesMemoryToDetails(messages, all):
 		c.evict(messages, messages.messageToEvict())
@@ -63,14 +63,18 @@ func (c *master) freeMemory() bool {
 	if fullest != nil && !fullest.isMap() {
 		return c.evictFromFullest(fullest)
 	}
-	return (hasMessages && c.stripNext(messages)) || c.evictDiverged() || c.evictFromFullest(fullest)
+	return (hasMessages && c.stripNext(messages)) || c.shrinkDiverged() || c.evictFromFullest(fullest)
 }
 
-// divergedShare returns how much memory the finished diverged entries keep when memory is short. Together with the
-// user's own entries they leave the share of the messages free.
+// shrinkDiverged frees some memory of diverged entries, if it can. The values of those in flight go first, because most
+// only repeat a current entry.
+func (c *master) shrinkDiverged() bool { return c.emptyDiverged() || c.evictDiverged() }
+
+// divergedShare returns how much memory the diverged entries keep when memory is short. Together with the user's own
+// entries and those in flight they leave the share of the messages free.
 func (c *master) divergedShare(all memoryTotals) int64 {
 	limit := c.sharedMemoryLimit
-	return max(0, min(limit/divergedShareDivisor, withoutMessageShare(limit)-all.userEntries))
+	return max(0, min(limit/divergedShareDivisor, withoutMessageShare(limit)-all.userEntries-all.inFlight))
 }
 
 // owesMemoryToDetails reports whether the finished messages of t have yet to give up their part of the details' share.

@@ -27,6 +27,8 @@ const (
 	flagUnacknowledged = 16
 	flagLost           = 64
 	flagDoubtful       = 128
+
+	flagsEmptied = oplog.FlagInFlight | oplog.FlagWasInFlight // No other entry has both bits.
 )
 
 const divergedHeaderSize = oplog.MaxValue - MaxValue // size of an encoded divergedHeader in bytes
@@ -61,6 +63,7 @@ type divergedEntry struct {
 	workCompleted  bool // the cluster has completed this work
 	isRemoval      bool // the former master has removed the key; dropped is set too, because there is no value to list
 	dropped        bool // the entry was removed, and is only remembered so that no slave brings it back
+	isEmptied      bool // the entry is in flight, and its value was evicted; see emptyDiverged
 
 	isUnacknowledged bool // its slave knows that no caller has had the change acknowledged
 	isLost           bool // the master has gone on without the change, although it may have been acknowledged
@@ -70,13 +73,16 @@ type divergedEntry struct {
 	appliedAsRecord uint64
 }
 
-// record encodes a diverged entry as a record for the log or a snapshot. A dropped one gets the operation
-// oplog.OpDivergedDropped.
+// record encodes a diverged entry as a record for the log or a snapshot. A dropped or emptied one gets the operation
+// oplog.OpDivergedDropped, so that no release adopts it.
 func (o *divergedEntry) record(cache uint8) *oplog.Record {
 	flags := boolByte(o.inFlight)*oplog.FlagInFlight | boolByte(o.committed)*flagCommitted
 	flags |= boolByte(o.wasInFlight)*oplog.FlagWasInFlight | boolByte(o.workCompleted)*flagWorkCompleted
 	flags |= boolByte(o.isRemoval)*flagRemoval | boolByte(o.isUnacknowledged)*flagUnacknowledged
 	flags |= boolByte(o.isLost)*flagLost | boolByte(o.isDoubtful)*flagDoubtful
+	if o.isEmptied && !o.dropped {
+		flags |= flagsEmptied
+	}
 	head := divergedHeader{o.term, o.originalRecord, flags}
 	v, _ := binary.Append(make([]byte, 0, divergedHeaderSize+len(o.value)), binary.BigEndian, head)
 
@@ -87,7 +93,7 @@ func (o *divergedEntry) record(cache uint8) *oplog.Record {
 		Key:       []byte(o.key),
 		Value:     append(v, o.value...),
 	}
-	if o.dropped {
+	if o.dropped || o.isEmptied {
 		rec.Op = oplog.OpDivergedDropped
 	}
 	return rec
@@ -99,6 +105,8 @@ func parseDiverged(table string, rec *oplog.Record) (*divergedEntry, error) {
 	if _, err := binary.Decode(rec.Value, binary.BigEndian, &h); err != nil {
 		return nil, errMalformed
 	}
+
+	isEmptied := h.Flags&flagsEmptied == flagsEmptied
 	return &divergedEntry{
 		divergedID:     divergedID{table, string(rec.Key), h.Term},
 		value:          bytes.Clone(rec.Value[divergedHeaderSize:]),
@@ -106,10 +114,11 @@ func parseDiverged(table string, rec *oplog.Record) (*divergedEntry, error) {
 		writtenAt:      rec.WrittenAt,
 		inFlight:       h.Flags&oplog.FlagInFlight != 0,
 		committed:      h.Flags&flagCommitted != 0,
-		wasInFlight:    h.Flags&oplog.FlagWasInFlight != 0,
+		wasInFlight:    h.Flags&oplog.FlagWasInFlight != 0 && !isEmptied,
 		workCompleted:  h.Flags&flagWorkCompleted != 0,
 		isRemoval:      h.Flags&flagRemoval != 0,
-		dropped:        rec.Op == oplog.OpDivergedDropped,
+		dropped:        rec.Op == oplog.OpDivergedDropped && !isEmptied,
+		isEmptied:      isEmptied,
 
 		isUnacknowledged: h.Flags&flagUnacknowledged != 0,
 		isLost:           h.Flags&flagLost != 0,
@@ -177,15 +186,23 @@ func (r *replica) addDiverged(t *table, rec *oplog.Record, n uint64) error {
 		t.flightVersions.touch(t.peek(o.key))
 	}
 
-	// Finished diverged entries queue up for eviction. Dropped ones stay in that queue, so it is cleaned when it has
-	// grown to more than twice the number of diverged entries.
-	if !o.dropped && !o.inFlight {
-		if len(r.divergedEvictionOrder) > 2*r.totals().diverged+evictionBatchSize {
-			r.divergedEvictionOrder = slices.DeleteFunc(r.divergedEvictionOrder, r.isObsolete)
-		}
-		r.divergedEvictionOrder = append(r.divergedEvictionOrder, o)
+	switch {
+	case o.dropped, o.isEmptied:
+	case o.inFlight:
+		r.divergedToEmpty = r.enqueueDiverged(r.divergedToEmpty, o)
+	default:
+		r.divergedEvictionOrder = r.enqueueDiverged(r.divergedEvictionOrder, o)
 	}
 	return nil
+}
+
+// enqueueDiverged appends o to a queue for eviction. Dropped entries stay in such a queue, so it is cleaned when it has
+// grown to more than twice the number of diverged entries.
+func (r *replica) enqueueDiverged(queue []*divergedEntry, o *divergedEntry) []*divergedEntry {
+	if len(queue) > 2*r.totals().diverged+evictionBatchSize {
+		queue = slices.DeleteFunc(queue, r.isObsolete)
+	}
+	return append(queue, o)
 }
 
 // forgetOneTombstone forgets an arbitrary one of the dropped diverged entries, to make room for another diverged entry.
@@ -210,7 +227,7 @@ func (t *table) accountDiverged(o *divergedEntry, sign int64) {
 	t.divergedMemory += sign * o.memory()
 	t.divergedCount += int(sign)
 	if o.inFlight {
-		t.divergedInFlightMemory += sign * o.memory()
+		t.divergedInFlightMemory += sign * entryMemory(len(o.key), 0) // Its value can be evicted.
 	}
 }
 
@@ -270,7 +287,7 @@ func (r *replica) findDiverged(newer *replica, forked uint64, pause func() bool)
 		if !pause() {
 			return nil, false
 		}
-		if !o.dropped && (o.loggedAsRecord == 0 || o.loggedAsRecord > forked) {
+		if !o.dropped && !o.isEmptied && (o.loggedAsRecord == 0 || o.loggedAsRecord > forked) {
 			add(o)
 		}
 	}

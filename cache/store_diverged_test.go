@@ -115,7 +115,7 @@ func TestTombstoneIsForgottenOnlyForANewEntryAtTheLimit(t *testing.T) {
 	}
 }
 
-func TestOnlyFinishedDivergedEntriesCanBeEvicted(t *testing.T) {
+func TestOnlyFinishedDivergedEntriesCanBeEvictedWhole(t *testing.T) {
 	c := newStoreCopy(t)
 	finished := storeDiverged("finished", "v", asFinished)
 	inFlight := storeDiverged("begun", "v", asInFlight)
@@ -128,10 +128,10 @@ func TestOnlyFinishedDivergedEntriesCanBeEvicted(t *testing.T) {
 	}
 
 	want := memoryTotals{
-		diverged:         2,
-		memory:           finished.memory() + inFlight.memory(),
-		inFlight:         inFlight.memory(),
-		finishedDiverged: finished.memory(),
+		diverged:          2,
+		memory:            finished.memory() + inFlight.memory(),
+		inFlight:          entryMemory(len(inFlight.key), 0),
+		evictableDiverged: finished.memory() + inFlight.memory() - entryMemory(len(inFlight.key), 0),
 	}
 	if got := c.totals(); got != want {
 		t.Errorf("totals = %+v, want %+v", got, want)

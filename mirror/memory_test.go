@@ -184,6 +184,75 @@ func TestEachKindHasItsShareOfAFullCache(t *testing.T) {
 	})
 }
 
+func TestAdoptedMessagesLeaveTheDoneOnesTheirShare(t *testing.T) {
+	for name, size := range map[string]struct{ parcels, own int }{
+		"two copies do not fit":     {parcels: 60},
+		"little room is left":       {parcels: 95},
+		"beside the user's entries": {parcels: 16, own: 215},
+	} {
+		onDisk := func(cfg *cache.Config) {
+			dir := cfg.Dir
+			smallestCache(0)(cfg)
+			cfg.Dir = dir
+		}
+		t.Run(name, func(t *testing.T) {
+			withTinyMaster(t, onDisk, func(t *testing.T, c *tinyCluster, a *tinyNode) {
+				b := c.start("b")
+				c.follow(a)
+				for i := range size.own {
+					time.Sleep(10 * time.Millisecond)
+					_, err := a.mirror.named.Write(t.Context(), fmt.Sprint("own/", i), make([]byte, 20_000), false)
+					succeeds(t, err)
+				}
+				const orders = 200
+				a.deliverMany("o-", orders, 1, 20)
+				time.Sleep(time.Second)
+
+				c.fabric.Cut("a", "b")
+				for i := range c.elect(b).buyLabels(size.parcels, 50_000) {
+					time.Sleep(10 * time.Millisecond)
+					_, err := b.session.Apply(&call.End{Delivery: i + 1, Outcome: call.Failed, Error: "no printer"})
+					succeeds(t, err)
+				}
+				c.elect(a)
+				c.fabric.HealAll()
+				c.elect(a)
+				time.Sleep(20 * time.Second)
+
+				// Each copy has every parcel with its result, and knows that another master has worked on it.
+				check := func(n *tinyNode) {
+					t.Helper()
+					for i := range size.parcels {
+						e, _ := n.mirror.named.PeekMessage(fmt.Sprint("parcel-", i+1))
+						if len(e.Value) < 50_000 || e.Orphan == nil {
+							t.Fatalf("on %s parcel %d has %d bytes and the origin %v, want its result and an origin",
+								n.cfg.Name, i+1, len(e.Value), e.Orphan)
+						}
+					}
+					if u := n.usage(); u.responses != orders || n.Status().Memory > smallestMemory {
+						t.Errorf("%s has %+v, want %d responses within the limit", n.cfg.Name, u, orders)
+					}
+				}
+				check(a)
+				check(b)
+
+				a.stop()
+				a = c.elect(c.start("a"))
+				time.Sleep(3 * time.Second)
+				check(a)
+				a.wantRuns(orderFor(0, "o-"), orders, 0)
+
+				for i := range size.parcels {
+					succeeds(t, a.mirror.ledger.Cancel(fmt.Sprint("parcel-", i+1)))
+				}
+				if left := a.mirror.named.Orphans(); len(left) > 0 {
+					t.Errorf("%d diverged entries are left after their work has ended, want none", len(left))
+				}
+			})
+		})
+	}
+}
+
 // buyLabels begins an effect in each of count deliveries, and then completes all with a result of the given size. It
 // returns the last delivery, whose result finds the least room.
 func (n *tinyNode) buyLabels(count, size int) (last uint64) {

@@ -82,6 +82,10 @@ func (a *API) isInDoubt(e *cache.Entry) bool {
 	}
 
 	return slices.ContainsFunc(versions, func(v cache.Entry) bool {
+		if len(v.Value) == 0 { // A full cache has evicted what the deposed master had begun.
+			return true
+		}
+
 		entry := cacheentry.DescribeEntry(v.Key, v.Value, v.InFlight)
 		entry.Parcels = nil // a part with an id of its own that has not begun is not in doubt
 		entry.Advise(false)
