@@ -5,7 +5,20 @@ func (t *table) detailMemory(e *entry) int64 {
 	if e == nil || t.detailSize == nil {
 		return 0
 	}
-	return withAllocatorWaste(int64(t.detailSize(e.value())))
+	return withAllocatorWaste(int64(t.detailSizes[e.slot]))
+}
+
+// measureDetails notes the size of the details in the new value of e, and adds them to the table's totals.
+func (t *table) measureDetails(e *entry) {
+	if t.detailSize == nil {
+		return
+	}
+
+	for int(e.slot) >= len(t.detailSizes) {
+		t.detailSizes = append(t.detailSizes, 0)
+	}
+	t.detailSizes[e.slot] = uint32(t.detailSize(e.value()))
+	t.accountDetails(e, 1)
 }
 
 // accountDetails adds an entry's details to the table's totals (sign = 1), or subtracts them (sign = -1). e may be nil.
