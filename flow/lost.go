@@ -45,7 +45,7 @@ func (a *attempt) outcome(slot string, e *stepCall) (_ flowapi.Outcome, known bo
 // is struct{}.
 func decodeStep[T any](slot string, b json.RawMessage) (v T, err error) {
 	if !bytes.HasPrefix(b, []byte(lostPrefix)) {
-		if v, err = decode[T](b); err != nil {
+		if v, err = decodeInRun[T](b); err != nil {
 			err = fmt.Errorf("the stored result of the step %s does not fit the type %T: %w", slot, v, err)
 		}
 		return v, err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 type price struct{ Cents int }
@@ -79,6 +80,25 @@ func TestComputedFieldsHideNoRenamedOne(t *testing.T) {
 		_, err := decode[order]([]byte(stored))
 		if (err != nil) != lost || lost && err.Error() != `json: unknown field "Amount"` {
 			t.Errorf("decoding %s gives the error %v; want one about the field Amount: %t", stored, err, lost)
+		}
+	}
+}
+
+// The error of a run is shown to readers, who must not see its values.
+func TestMisfitQuotesNoValue(t *testing.T) {
+	type card struct {
+		Expires time.Time
+		Limits  map[string]int
+	}
+
+	for _, stored := range []string{`{"Expires":"4711"}`, `{"Limits":{"4711":true}}`, `{"Limits":{"a":4711.5}}`} {
+		b := json.RawMessage(stored)
+		_, ofStep := decodeStep[card]("charge#1", b)
+		ofSignal := Signal[card]("paid").Into(new(card)).store(b)
+		for _, err := range []error{ofStep, ofSignal} {
+			if err == nil || strings.Contains(err.Error(), "4711") {
+				t.Errorf("%s has the error %v, want one that quotes no value", stored, err)
+			}
 		}
 	}
 }

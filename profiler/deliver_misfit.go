@@ -1,8 +1,6 @@
 package profiler
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
 	"reflect"
@@ -28,31 +26,12 @@ type misfit struct {
 // noteMisfit remembers why the stored result of an effect could not be decoded as t, and returns the error for that.
 func (a *attempt) noteMisfit(n effectName, t reflect.Type, why error) error {
 	what := fmt.Sprintf("profiler: the stored result of the effect %q does not fit the type %v", n.name, t)
-	m := &misfit{err: fmt.Errorf("%s: %w", what, why), text: what + ": " + withoutValue(why, t)}
+	m := &misfit{err: fmt.Errorf("%s: %w", what, why), text: what + ": " + storedjson.WithoutValue(why, t)}
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.effects.noteMisfit(n, m)
 	return m.err
-}
-
-// withoutValue describes an error of decoding the type t, without quoting a value or the key of a map.
-func withoutValue(err error, t reflect.Type) string {
-	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		plain := *mismatch
-		plain.Value, _, _ = strings.Cut(plain.Value, " ") // "number 12.5" becomes "number"
-		plain.Err = nil
-		plain.Field = storedjson.WithoutKeys(plain.Field, t)
-		if plain.Field == "" {
-			plain.Struct = ""
-		}
-		return plain.Error()
-	}
-
-	if strings.HasPrefix(err.Error(), "json: unknown field ") {
-		return err.Error()
-	}
-	return fmt.Sprintf("decoding has failed with an error of the type %T", err)
 }
 
 // unreadMisfit returns the error of a stored result that Effect could not decode in this attempt, or nil. It ignores an

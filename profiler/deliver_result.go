@@ -40,7 +40,8 @@ func encodeResult[T any](result *T) ([]byte, error) {
 	switch {
 	case err != nil:
 		const remedy = "return only what later steps need"
-		return nil, fmt.Errorf("its JSON cannot be read back: %s; %s", withoutValue(err, reflect.TypeFor[T]()), remedy)
+		why := storedjson.WithoutValue(err, reflect.TypeFor[T]())
+		return nil, fmt.Errorf("its JSON cannot be read back: %s; %s", why, remedy)
 	case !skipped:
 		*result = stored
 		return b, nil

@@ -1,5 +1,6 @@
 """A value that does not fit its type is refused, and one that never did comes back as it was."""
 
+import enum
 import importlib.util
 import sys
 import threading
@@ -7,6 +8,8 @@ import types
 import unittest
 from contextvars import copy_context
 from dataclasses import field, make_dataclass
+from decimal import Decimal
+from ipaddress import IPv4Address
 from typing import Any, Literal
 from unittest import mock
 
@@ -37,6 +40,18 @@ class Misfits(unittest.TestCase):
         self.assertIsNone(load("it", {"it": None}, record(("it", int, None)), GIVEN).it)
         for value, hint in MISFITS:  # plain JSON may have any annotation as a parameter
             self.assertEqual(value, load("it", value, hint, GIVEN))
+
+    def test_the_error_quotes_no_value(self) -> None:
+        hints: list[Any] = [int, Decimal, IPv4Address, enum.Enum("Plain", "A"), enum.Enum("Named", {"A": (1,)})]
+        kinds = [record(("it", hint)) for hint in hints]
+        if importlib.util.find_spec("pydantic"):
+            from pydantic import create_model
+
+            kinds += [create_model("Model", it=(int, ...)), create_model("Model", missing=(int, ...))]
+        for kind in kinds:
+            with self.assertRaisesRegex(ValueError, "does not fit its type") as raised:
+                load("it", {"it": "secret"}, kind, GIVEN)
+            self.assertNotIn("secret", str(raised.exception))
 
     def test_a_renamed_field(self) -> None:
         kind = record(("new", int, 0))

@@ -164,7 +164,7 @@ class Conversion(unittest.TestCase):
 
     def test_a_signal_is_checked_when_it_is_sent(self) -> None:
         self.assertEqual({"fee": "1", "backup": None}, dump_signal(Signal("paid", Card), {"fee": 1})["value"])
-        self.assertRaisesRegex(ValueError, "'x' is no Decimal", dump_signal, Signal("paid", Card), {"fee": "x"})
+        self.assertRaisesRegex(ValueError, "this str is no Decimal", dump_signal, Signal("paid", Card), {"fee": "x"})
 
     @unittest.skipUnless(importlib.util.find_spec("pydantic"), "needs pydantic")
     def test_models(self) -> None:

@@ -5,8 +5,10 @@ package storedjson
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 )
 
 // Decode reads a stored value. A field that T lacks is an error, because it would be lost without a trace if it was
@@ -45,6 +47,25 @@ func decodeInto(target reflect.Value, b []byte) (skipped bool, err error) {
 		err = checkFields(treeOf(b), target.Type().Elem())
 	}
 	return err == nil, err
+}
+
+// WithoutValue describes an error of decoding the type t, without quoting a value or the key of a map.
+func WithoutValue(err error, t reflect.Type) string {
+	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		plain := *mismatch
+		plain.Value, _, _ = strings.Cut(plain.Value, " ") // "number 12.5" becomes "number"
+		plain.Err = nil
+		plain.Field = withoutKeys(plain.Field, t)
+		if plain.Field == "" {
+			plain.Struct = ""
+		}
+		return plain.Error()
+	}
+
+	if strings.HasPrefix(err.Error(), "json: unknown field ") {
+		return err.Error()
+	}
+	return fmt.Sprintf("decoding has failed with an error of the type %T", err)
 }
 
 // CheckSkipped checks the fields of b that [Decode] has skipped because a MarshalJSON method may have added them. It

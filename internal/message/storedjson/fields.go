@@ -80,9 +80,9 @@ func fieldType(t reflect.Type, name string) reflect.Type {
 	return cmp.Or(similar, rest)
 }
 
-// WithoutKeys reduces the path of a [json.UnmarshalTypeError] to the names of fields inside t. The path also has the
+// withoutKeys reduces the path of a [json.UnmarshalTypeError] to the names of fields inside t. The path also has the
 // keys of maps, which are data. A key may contain a dot, so the position of a name does not show what it is.
-func WithoutKeys(path string, t reflect.Type) string {
+func withoutKeys(path string, t reflect.Type) string {
 	isData := func(name string) bool { return !containsField(t, name, map[reflect.Type]bool{}) }
 	return strings.Join(slices.DeleteFunc(strings.Split(path, "."), isData), ".")
 }

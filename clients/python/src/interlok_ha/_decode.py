@@ -126,23 +126,33 @@ def field_fits(kind: Any, name: str, data: Any, hint: Any) -> bool:
 
 
 def describe_misfit(data: Any, hint: Any) -> str:
-    shown = f"a {data[TAG]!s:.200}" if type(data) is dict and TAG in data else f"{data!r:.64}"
-    return f"{shown} is no {hint.__name__ if isinstance(hint, type) else hint}"
+    """Name the type of data, but not its value, because readers see the errors of a run."""
+    shown = data[TAG] if type(data) is dict and TAG in data else type(data).__name__
+    return f"this {shown!s:.200} is no {hint.__name__ if isinstance(hint, type) else hint}"
+
+
+@contextlib.contextmanager
+def _without_value(data: Any, kind: Any) -> abc.Iterator[None]:
+    """Replace the error of a conversion, which would quote the data."""
+    try:
+        yield
+    except ValueError, TypeError, KeyError, AttributeError, ArithmeticError:
+        raise ValueError(describe_misfit(data, kind)) from None
 
 
 def _convert(data: Any, kind: Any, args: tuple[Any, ...], exact: bool) -> Any:
     if _hints.derives(kind, enum.Enum):
-        return kind(data) if has_plain_values(kind) else kind[data]
+        with _without_value(data, kind):
+            return kind(data) if has_plain_values(kind) else kind[data]
     if scalar := scalar_of(kind):
-        try:
+        with _without_value(data, scalar):
             return SCALARS[scalar][1](data)
-        except ValueError, TypeError, AttributeError, ArithmeticError:
-            raise ValueError(f"{data!r:.64} is no {scalar.__name__}") from None
     if not _records.is_record(kind):
         content = decode(data, Any)
         if _hints.is_secret(kind):
             _secrets.note_stored(content)
-        return kind(content)
+        with _without_value(content, kind):
+            return kind(content)
     if _hints.is_model(kind) and _validating.get():
         if f'"{TAG}"' in (text := json.dumps(data)) or _records.is_table(kind):
             return kind.model_validate(decode(data, Any))

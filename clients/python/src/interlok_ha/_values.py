@@ -9,7 +9,7 @@ import operator
 import sys
 import types
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any, Literal
+from typing import Any, Literal, cast
 
 from . import _hints, _socket
 from ._decode import COLLECTIONS, PLAIN, TAG, NotLoaded, decode, describe_misfit, fits, is_converted, validating
@@ -64,7 +64,15 @@ def load(what: str, data: object, hint: Any, form: str | None = TYPED, strict: b
                 raise ValueError(describe_misfit(data, hint))
             return decode(data, hint if form else Any)
     except Exception as e:  # a constructor may raise anything
-        raise ValueError(f"{what} does not fit its type: {e!s:.1000}") from e
+        raise ValueError(f"{what} does not fit its type: {_reason(e):.1000}") from e
+
+
+def _reason(error: Exception) -> str:
+    """Return the text of an error, without the input that pydantic quotes."""
+    if not isinstance(error, getattr(sys.modules.get("pydantic_core"), "ValidationError", ())):
+        return str(error)
+    found = cast(Any, error).errors()
+    return "; ".join(f"{'.'.join(map(str, each['loc'])) or 'the value'}: {each['msg']}" for each in found)
 
 
 def unstorable(hint: Any, seen: list[Any], in_model: bool = False) -> str:
