@@ -228,3 +228,30 @@ func TestRunThatHasNotSucceededStaysListedAfterARetry(t *testing.T) {
 	failed.Search = "cancelled"
 	m.wantListed(failed, "cancelled")
 }
+
+// The profile counts a step as failed if the end of its program has cut it off. Its time is not known.
+func TestStepThatWasCutOffIsListedAsFailed(t *testing.T) {
+	m := newMaster(t)
+	tasks := m.work()
+	m.start("w", "run")
+	task := <-tasks
+	m.step(task, "pack#1", flowapi.Report{})
+	m.step(task, "label#1", flowapi.Report{Op: flowapi.OpComplete}) // This stores the start of the other step.
+	m.order("order", errCutOff)
+	m.wantListed(admin.MessageQuery{FailedStep: "pack"})
+	m.wantListed(admin.MessageQuery{FailedStep: "ship"})
+
+	m.takeOver(2)
+	m.order("order", nil)
+	m.step(<-m.work(), "pack#1", flowapi.Report{Op: flowapi.OpComplete})
+
+	for step, id := range map[string]string{"pack": "run", "ship": "order"} {
+		m.wantListed(admin.MessageQuery{FailedStep: step}, id)
+	}
+	m.wantListed(admin.MessageQuery{FailedStep: "charge"})
+
+	slow := admin.MessageQuery{Step: "ship", SlowerThanUs: time.Hour.Microseconds()}
+	if p := m.wantListed(slow); p.TimesMissing != 2 {
+		t.Errorf("%d messages lack their times, want 2", p.TimesMissing)
+	}
+}

@@ -44,9 +44,9 @@ func (reportedKind) ReadTimes(m *kinds.Entry, t *kinds.Times) {
 	t.Lacks.Failures = t.Lacks.Steps && (t.Lacks.Attempts || story.Dropped)
 
 	for _, a := range story.Attempts {
-		t.Tries = appendUntimedFailures(t.Tries, &a, timings, cmp.Or(a.Ended, changed))
+		mayGoOn := a.Number == m.Attempts && r.Open && a.Ended == 0
+		addUntimedFailures(t, &a, timings, cmp.Or(a.Ended, changed), mayGoOn)
 
-		mayGoOn := a.Number == m.Attempts && r.Open
 		if a.Began != 0 && a.Ended != 0 {
 			t.Tries = append(t.Tries, tryOfAttempt(&a, timings))
 		} else if !mayGoOn {
@@ -78,15 +78,17 @@ func tryOfAttempt(a *record.Attempt, timings []record.Timing) kinds.Try {
 	return kinds.Try{EndedMs: a.Ended, TookUs: took, HasFailed: a.Error != ""}
 }
 
-// appendUntimedFailures appends the failed steps of an attempt that only the story has. They get the time ended.
-func appendUntimedFailures(all []kinds.Try, a *record.Attempt, timings []record.Timing, ended int64) []kinds.Try {
+// addUntimedFailures adds the failed steps of an attempt that only the story has, and the steps that its end has cut
+// off. They get the time ended.
+func addUntimedFailures(t *kinds.Times, a *record.Attempt, timings []record.Timing, ended int64, mayGoOn bool) {
 	acts, _ := timedActs(a, timings)
 	for _, act := range acts {
-		if isFailure(act.Outcome) && act.timing.Outcome == "" {
-			all = append(all, kinds.Try{Step: act.Name, EndedMs: ended, HasFailed: true})
+		isCutOff := act.Outcome == "" && !mayGoOn
+		if act.timing.Outcome == "" && (isFailure(act.Outcome) || isCutOff) {
+			t.Tries = append(t.Tries, kinds.Try{Step: act.Name, EndedMs: ended, HasFailed: true})
+			t.Lacks.Steps = true
 		}
 	}
-	return all
 }
 
 // timesOf returns the stored times of a message or a run.

@@ -19,17 +19,19 @@ func (k Runs) ReadTimes(m *kinds.Entry, t *kinds.Times) {
 	t.Lacks.Failures = t.Lacks.Steps
 
 	for e := range journal.Outcomes {
-		if e.Type != runs.EventCompleted && e.Type != runs.EventError { // The run may have been retried after this end.
+		isCutOff := e.Type == runs.EventInDoubt
+		hasFailed := e.Type == runs.EventError || isCutOff
+		if e.Type != runs.EventCompleted && !hasFailed { // The run may have been retried after this end.
 			t.Tries = append(t.Tries, kinds.Try{EndedMs: e.At, HasFailed: true})
 			continue
 		}
 
-		hasFailed := e.Type == runs.EventError
 		if hasFailed && codec.RunReasonOf(e.Error) == record.RunCancelled { // A cancel is raised in place of the step.
 			continue
 		}
 		if name := stepName(e.Step); name != "" {
 			t.Tries = append(t.Tries, kinds.Try{Step: name, EndedMs: e.At, TookUs: e.TookUs, HasFailed: hasFailed})
+			t.Lacks.Steps = t.Lacks.Steps || isCutOff
 		}
 	}
 }

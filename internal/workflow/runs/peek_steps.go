@@ -10,7 +10,9 @@ import (
 )
 
 // outcomeTypes has the types of the events that end a try of a step, or end a run without success.
-var outcomeTypes = []string{EventCompleted, EventError, flowapi.Failed, flowapi.GivenUp, flowapi.Cancelled}
+var outcomeTypes = []string{
+	EventCompleted, EventError, EventInDoubt, flowapi.Failed, flowapi.GivenUp, flowapi.Cancelled,
+}
 
 // Outcomes yields the events that have one of the outcomeTypes. Those of the type EventCompleted may lack all fields
 // but Type, At, Step and TookUs.
