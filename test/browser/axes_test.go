@@ -61,6 +61,7 @@ func (p *page) checkAxes() {
 	approvals := steadyProfile(21, time.Minute).Steps
 	waits := approvals[1]
 	waits.Step, waits.Kind, waits.TotalUs = "(sleeps and waits)", "waiting", 9_000_000_000
+	waits.SlowestID = "flow/approvals/a-1"
 	approvals[0].TotalUs = waits.TotalUs
 	approvals[1].Step, approvals[1].TotalUs, approvals[1].Share = "ask*", 40, 0
 	approvals = append(approvals, waits)
@@ -87,7 +88,8 @@ func (p *page) checkAxes() {
 	p.expect("[...at('profile-table').tHead.rows[0].cells].slice(1, 5).map((th) => th.textContent).join()",
 		"Attempts,Per min,Failed,Skipped")
 	p.expect("[...at('profile').rows[2].cells].slice(0, 2).map((td) => td.textContent).join()", "(sleeps and waits),")
-	p.expect("at('profile').rows[2].cells[8].firstChild.hash.includes('step=')", "false")
+	p.expect("at('profile').rows[2].cells[7].querySelectorAll('a').length", "0")
+	p.expect("new URLSearchParams(at('profile').rows[2].cells[8].firstChild.hash.slice(1)).get('id')", waits.SlowestID)
 	p.see("profile-marks", "* marks a publish of Interlok")
 	p.picture("twenty minutes")
 }

@@ -167,8 +167,8 @@ function pointAddress(picture, interval) {
 // timesFor returns the sentence about the times of a row in an interval.
 const timesFor = (interval, row) => [
   `${row.step || row.workflow}: P50 ${stepTime(interval.p50)}, `,
-  linkTo("P99 " + stepTime(interval.p99), percentileAddress(row, interval, interval.p99)),
-  ...interval.max ? [", ", linkTo("Max " + stepTime(interval.max), pointAddress("time", interval))] : [],
+  figureLink("P99 " + stepTime(interval.p99), percentileAddress(row, interval, interval.p99)),
+  ...interval.max ? [", ", figureLink("Max " + stepTime(interval.max), pointAddress("time", interval))] : [],
   ...interval.slowest ? [" in ", slowestLink(interval.slowest, row.workflow)] : [],
   ". ",
 ];
@@ -262,8 +262,8 @@ function timeCells(row, period) {
   if (row.maxUs === null) return ["", "", "", ""];
   return [
     stepTime(row.p50Us),
-    linkTo(stepTime(row.p99Us), percentileAddress(row, period, row.p99Us)),
-    linkTo(stepTime(row.maxUs), spikeAddress(row, period, row.maxUs, row.slowestId)),
+    figureLink(stepTime(row.p99Us), percentileAddress(row, period, row.p99Us)),
+    figureLink(stepTime(row.maxUs), spikeAddress(row, period, row.maxUs, row.slowestId)),
     row.slowestId ? slowestLink(row.slowestId, row.workflow) : "",
   ];
 }

@@ -2,7 +2,8 @@
 "use strict";
 
 // The rows for the time between steps, and for sleeps and waits, are no steps that a message has.
-const isStep = (row) => !!row.step && !["no-step", "waiting"].includes(row.kind);
+const isRemainder = (row) => ["no-step", "waiting"].includes(row.kind);
+const isStep = (row) => !!row.step && !isRemainder(row);
 
 // Beyond its limit the profile sums up further names as one, which no filter selects.
 const filterName = (name) => name === "(other)" ? "" : name;
@@ -11,9 +12,12 @@ const filterName = (name) => name === "(other)" ? "" : name;
 const listAddress = (row, { from, to }, filters) =>
   addressOf("messages", { workflow: filterName(row.workflow), ...filters, fromMs: from, toMs: to });
 
-// slowerAddress returns the address of the messages in which a row took at least the given time.
+// slowerAddress returns the address of the messages in which a row took at least the given time. No list selects
+// by a remainder, so such a row leads only to its slowest message, if that is given.
 function slowerAddress(row, period, us, slowest) {
-  const step = isStep(row) ? filterName(row.step) : "";
+  if (isRemainder(row)) return slowest && slowestLink(slowest, row.workflow).hash;
+
+  const step = filterName(row.step);
   const stored = step ? us : us - us % 1000; // An attempt is stored in whole milliseconds.
   return listAddress(row, period, { step, slowerThan: durationText(Math.max(1, stored)), slowest });
 }
@@ -27,6 +31,9 @@ function spikeAddress(row, period, maxUs, slowest) {
   const halfway = Math.sqrt(Math.max(1, row.p50Us) * maxUs);
   return slowerAddress(row, period, Math.min(halfway, 0.98 * maxUs), slowest);
 }
+
+// figureLink returns a figure, which is a link if it has an address.
+const figureLink = (label, address) => address ? linkTo(label, address) : label;
 
 function failedAddress(row, period) {
   const failedStep = filterName(row.step);
