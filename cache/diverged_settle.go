@@ -81,16 +81,16 @@ func (c *divergedAdopter) settleFinished(t *table, o *divergedEntry) (mustList b
 	isMessage := t.encodesMessage(o.key, o.value)
 	isPart := c.cfg.Format.hasPartPrefix(o.key)
 
-	// A part stays in flight for as long as its run needs it, and that run may be this master's version. If both sides
-	// have written the part, the other version of the run can only be compared with o.
-	if isPart && current != nil && current.inFlight {
-		return c.historyOf(t, o) == keyChanged
+	// If both sides have written a part, the other version of the run can only be compared with o. A part stays in
+	// flight for as long as its run needs it, and that run may be this master's version.
+	history := c.historyOf(t, o)
+	if isPart && current != nil && (history == keyChanged || current.inFlight) {
+		return history == keyChanged
 	}
 	if isMessage && current == nil && c.wouldBeForgotten(t, o) {
 		return false
 	}
 
-	history := c.historyOf(t, o)
 	if history == keyUnchanged && c.hasRoomFor(t, o) {
 		c.applyDiverged(t, o)
 		return false

@@ -2,6 +2,7 @@ package runs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -83,6 +84,50 @@ func TestRunIsAdoptedWithItsOwnPages(t *testing.T) {
 							id, outcome, repeats.Load(), tt.resultSize)
 					}
 				}
+			})
+		})
+	}
+}
+
+// Both sides fill a page of the same number, and the run then fails on the master.
+func TestFailedRunIsComparedWithTheOtherSidesPages(t *testing.T) {
+	defer slog.SetDefault(slog.Default())
+	slog.SetDefault(slog.New(slog.DiscardHandler))
+
+	for name, tt := range map[string]struct {
+		theirError string
+		lost       []string
+	}{
+		"it has failed alike":     {"declined", nil},
+		"it has failed otherwise": {"expired", []string{"flow/w/1"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newSplitPair(t, 1000)
+				a, b := p.sides[0], p.sides[1]
+				for s, failure := range map[*splitSide]string{a: tt.theirError, b: "declined"} {
+					fetch := func(context.Context) (string, error) { return strings.Repeat("x", pageThreshold), nil }
+					charge := func(context.Context) (int, error) { return 0, flow.Permanent(errors.New(failure)) }
+					s.workflows = []flow.Definition{flow.Define("w", func(ctx context.Context, _ any) (int, error) {
+						if _, err := flow.Step(ctx, "fetch", fetch); err != nil {
+							return 0, err
+						}
+						return flow.Step(ctx, "charge", charge)
+					})}
+				}
+
+				p.follow(b, a, p.promote(a))
+				term := p.split()
+				for _, s := range p.sides {
+					p.must(s.engine.Start(t.Context(), named("1")))
+					time.Sleep(time.Second)
+					if rec, _ := s.engine.store.load(keyOf(named("1"))); rec.Pages == 0 || rec.State != flowapi.Failed {
+						t.Fatalf("the run is %s with %d pages, want it failed with a page", rec.State, rec.Pages)
+					}
+				}
+
+				p.heal(term)
+				p.wantLost(tt.lost...)
 			})
 		})
 	}
