@@ -10,14 +10,14 @@ from contextvars import copy_context
 from dataclasses import field, make_dataclass
 from decimal import Decimal
 from ipaddress import IPv4Address
-from typing import Any, Literal
+from typing import Annotated, Any, Literal
 from unittest import mock
 
 import interlok_ha as ha
 from interlok_ha._attempt import Attempt
 from interlok_ha._failure import failure
 from interlok_ha._signal import dump_signal
-from interlok_ha._values import GIVEN, dump, load
+from interlok_ha._values import GIVEN, TYPED, dump, load
 
 MISFITS = [("2", int), ("a", list[str]), ([1], list[str]), (None, int), ("b", Literal["a"]), ({}, bool | None)]
 
@@ -52,6 +52,30 @@ class Misfits(unittest.TestCase):
             with self.assertRaisesRegex(ValueError, "does not fit its type") as raised:
                 load("it", {"it": "secret"}, kind, GIVEN)
             self.assertNotIn("secret", str(raised.exception))
+
+    @unittest.skipUnless(importlib.util.find_spec("pydantic"), "needs pydantic")
+    def test_the_messages_of_pydantic_quote_no_value(self) -> None:
+        from pydantic import AfterValidator, ByteSize, Field, create_model
+
+        def refuse(_: str) -> str:
+            raise ValueError("it is blocked")
+
+        card, cash = (create_model(name, kind=(Literal[name], ...)) for name in ("card", "cash"))
+        cases: list[tuple[Any, Any, str]] = [
+            (Annotated[card | cash, Field(discriminator="kind")], {"kind": "secret"}, "union_tag_invalid"),
+            (ByteSize, "1 secret", "byte_size_unit"),
+            (Annotated[str, Field(max_length=3)], "secret", "at most 3 characters"),
+            (Annotated[str, AfterValidator(refuse)], "secret", "it is blocked"),
+        ]
+        for hint, value, reason in cases:
+            with self.assertRaisesRegex(ValueError, f"paid: .*{reason}") as raised:
+                load("it", {"paid": value}, create_model("Model", paid=(hint, ...)), GIVEN)
+            self.assertNotIn("secret", str(raised.exception))
+
+    def test_the_error_names_the_field_that_cannot_be_converted(self) -> None:
+        kind, data = record(("net", Decimal), ("fee", Decimal)), {"net": "1", "fee": "x"}
+        for form in GIVEN, TYPED:
+            self.assertRaisesRegex(ValueError, "field 'fee' .* is no Decimal", load, "it", data, kind, form)
 
     def test_a_renamed_field(self) -> None:
         kind = record(("new", int, 0))

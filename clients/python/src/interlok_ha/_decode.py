@@ -40,6 +40,10 @@ class NotLoaded(ValueError):
         self.module = tag.partition(":")[0]
 
 
+class _Unconvertible(ValueError):
+    """Data cannot become a scalar or a member of an enum. The text quotes no value."""
+
+
 @functools.lru_cache(maxsize=1024)
 def is_converted(kind: Any) -> bool:
     """Return whether a class is a scalar, an enum or a record, which only fitting data can become."""
@@ -137,7 +141,7 @@ def _without_value(data: Any, kind: Any) -> abc.Iterator[None]:
     try:
         yield
     except ValueError, TypeError, KeyError, AttributeError, ArithmeticError:
-        raise ValueError(describe_misfit(data, kind)) from None
+        raise _Unconvertible(describe_misfit(data, kind)) from None
 
 
 def _convert(data: Any, kind: Any, args: tuple[Any, ...], exact: bool) -> Any:
@@ -177,7 +181,10 @@ def _fields_to_record(data: Any, kind: Any, args: tuple[Any, ...], exact: bool, 
         if name in hints or _records.is_open(kind) and name not in (_records.UNSET, _records.PRIVATE):
             if name in hints and not field_fits(kind, name, field, hints[name]):
                 misfits[name] = f"in the field {name!r} of {kind.__name__}, {describe_misfit(field, hints[name])}"
-            fields[name] = decode(field, Any) if name in misfits else decode(field, hints.get(name, Any), exact)
+            try:
+                fields[name] = decode(field, Any) if name in misfits else decode(field, hints.get(name, Any), exact)
+            except _Unconvertible as e:
+                raise _Unconvertible(f"in the field {name!r} of {kind.__name__}, {e}") from None
     if _validating.get():
         record = _construct(kind, fields)
         for name, misfit in misfits.items():

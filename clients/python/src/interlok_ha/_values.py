@@ -20,6 +20,8 @@ from ._socket import Json
 
 _LOST = "lost"  # the tag that stands for the result of a step that has completed, if that result cannot be stored
 _PACKED = {"args", "kwargs"}
+# The parts of pydantic's messages that come from the model, and not from the input.
+_CONSTRAINTS = {"expected", "gt", "ge", "lt", "le", "multiple_of", "min_length", "max_length", "pattern", "class_name"}
 REFIT_ADVICE = "; make the type accept it, and retry the run"
 
 # The form is stored beside a value. Without one the annotation is not read.
@@ -72,7 +74,14 @@ def _reason(error: Exception) -> str:
     if not isinstance(error, getattr(sys.modules.get("pydantic_core"), "ValidationError", ())):
         return str(error)
     found = cast(Any, error).errors()
-    return "; ".join(f"{'.'.join(map(str, each['loc'])) or 'the value'}: {each['msg']}" for each in found)
+    return "; ".join(f"{'.'.join(map(str, each['loc'])) or 'the value'}: {_message(each)}" for each in found)
+
+
+def _message(error: Json) -> str:
+    """Return the message of one of pydantic's errors, or its code if the message may be made from the input."""
+    context = error.get("ctx", {})
+    is_of_validator = isinstance(context.get("error"), ValueError | AssertionError)  # the program has worded it
+    return str(error["msg"] if is_of_validator or context.keys() <= _CONSTRAINTS else error["type"])
 
 
 def unstorable(hint: Any, seen: list[Any], in_model: bool = False) -> str:
