@@ -2,10 +2,14 @@ package flow
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"log"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 type price struct{ Cents int }
@@ -95,10 +99,25 @@ func TestMisfitQuotesNoValue(t *testing.T) {
 		b := json.RawMessage(stored)
 		_, ofStep := decodeStep[card]("charge#1", b)
 		ofSignal := Signal[card]("paid").Into(new(card)).store(b)
-		for _, err := range []error{ofStep, ofSignal} {
+		_, ofWait := resultOf[card](flowapi.Outcome{State: flowapi.Done, Result: b}) // A step may return this one.
+		for _, err := range []error{ofStep, ofSignal, ofWait} {
 			if err == nil || strings.Contains(err.Error(), "4711") {
 				t.Errorf("%s has the error %v, want one that quotes no value", stored, err)
 			}
 		}
+	}
+}
+
+// The stored error says little about what a method for decoding has refused, so the developer needs the log.
+func TestWholeReasonOfAMisfitIsLoggedAndWrapped(t *testing.T) {
+	var logged strings.Builder
+	before := log.Writer()
+	log.SetOutput(&logged)
+	_, err := decodeStep[time.Time]("charge#1", json.RawMessage(`"4711"`))
+	log.SetOutput(before)
+
+	cause, isWrapped := errors.AsType[*time.ParseError](err)
+	if !isWrapped || cause.Value != "4711" || !strings.Contains(logged.String(), "4711") {
+		t.Errorf("the error is %v, and the log has %q, want the cause in both", err, logged.String())
 	}
 }
