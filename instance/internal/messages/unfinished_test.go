@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"strings"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
@@ -71,4 +73,47 @@ func TestLooseEndsLastUntilTheyAreRetriedOrAcknowledged(t *testing.T) {
 	inThisTermAndTheNext(`"o-2" of the workflow "orders" has ended, but its step "charge"`, "[o-2]")
 	m.Acknowledge()
 	inThisTermAndTheNext("[]", "[]")
+}
+
+func TestAdoptedMessageIsInDoubtOnceItsDivergedValueIsEvicted(t *testing.T) {
+	m := newMaster(t, func(cfg *cache.Config) { cfg.MaxBytes = 16 << 20 })
+	m.reportStep(admin.Step{
+		ID: "model", Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted,
+		Payload: strings.Repeat("x", 200_000),
+	})
+	begun, _ := m.entries.Message("model")
+
+	// The other master begins so many messages that two copies of each do not fit. None has begun to publish.
+	const count = 20
+	other := m.slave.cfg.Cache
+	m.must(other.Promote(cache.Reign{Epoch: 2, Instance: other.Instance()}))
+	for i := range count {
+		_, err := m.slave.entries.Write(t.Context(), fmt.Sprint("o-", i), begun.Value, true)
+		m.must(err)
+	}
+	m.lead(3)
+	for len(m.entries.Orphans()) < count { // The slave offers them in the background.
+		runtime.Gosched()
+	}
+
+	emptied := 0
+	for i := range count {
+		id := fmt.Sprint("o-", i)
+		diverged := m.entries.OrphansOf(id)
+		adopted, ok := m.entries.Message(id)
+		if !ok || len(diverged) != 1 {
+			t.Fatalf("%s is adopted: %t, and has %d diverged entries, want true and 1", id, ok, len(diverged))
+		}
+
+		isEmptied := len(diverged[0].Value) == 0
+		if isEmptied {
+			emptied++
+		}
+		if got := m.isInDoubt(&adopted); got != isEmptied {
+			t.Errorf("%s is in doubt: %t, and its diverged entry has %d bytes", id, got, len(diverged[0].Value))
+		}
+	}
+	if emptied == 0 || emptied == count {
+		t.Errorf("%d of %d diverged entries are emptied, want only some", emptied, count)
+	}
 }
