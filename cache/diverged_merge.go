@@ -47,9 +47,9 @@ func (c *core) isCompletion(value []byte) bool {
 	return completed != nil
 }
 
-// mayMerge reports whether Format.Merge applies to a diverged entry of t. It applies only in the default cache, and
-// only if the puts and updates of that cache are replicated. It applies neither to the entries of a program's map, nor
-// to a write that needed a quorum and is not known to be committed. With a quorum it does not apply to runs.
+// mayMerge reports whether the master may pass a diverged entry of the table t to Format.Merge. The table has to be the
+// default cache, with replicated puts and updates. Three kinds of entries are never merged: those of a program's map,
+// a write that needed a quorum and is not known to be committed, and a run in a cluster with a quorum.
 func (c *core) mayMerge(t *table, o *divergedEntry) bool {
 	hasLocalWrites := t.spec.LocalPuts || t.spec.LocalUpdates
 	if c.cfg.Format.Merge == nil || t.spec.Name != DefaultName || hasLocalWrites {

@@ -84,7 +84,8 @@ func (c *divergedAdopter) settleFinished(t *table, o *divergedEntry) (mustList b
 	// If both sides have written a part, the other version of the run can only be compared with o. A part stays in
 	// flight for as long as its run needs it, and that run may be this master's version.
 	history := c.historyOf(t, o)
-	if isPart && current != nil && (history == keyChanged || current.inFlight) {
+	isContested := current != nil && (history == keyChanged || current.inFlight)
+	if isPart && isContested {
 		return history == keyChanged
 	}
 	if isMessage && current == nil && c.wouldBeForgotten(t, o) {

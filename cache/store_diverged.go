@@ -287,7 +287,8 @@ func (r *replica) findDiverged(newer *replica, forked uint64, pause func() bool)
 		if !pause() {
 			return nil, false
 		}
-		if !o.dropped && !o.isEmptied && (o.loggedAsRecord == 0 || o.loggedAsRecord > forked) {
+		isInSharedLog := o.loggedAsRecord != 0 && o.loggedAsRecord <= forked
+		if !o.dropped && !o.isEmptied && !isInSharedLog {
 			add(o)
 		}
 	}

@@ -63,7 +63,12 @@ func mergeRuns(current, diverged []byte, theirs *Message) (merged []byte, inFlig
 	}
 
 	ours, err := Unmarshal(current)
-	if err == nil && ours.Flow() && theirs.State != InFlight && (ours.State == Done || ours.State == theirs.State) {
+	if err != nil || !ours.Flow() {
+		return nil, false
+	}
+
+	standsForBoth := ours.State == Done || ours.State == theirs.State
+	if theirs.State != InFlight && standsForBoth {
 		return current, false
 	}
 	return nil, false

@@ -27,15 +27,22 @@ func (m messageOwner) WhileIdle(key string, settle func() bool) {
 func (messageOwner) Compare(ours, theirs cachetypes.Side) *cachetypes.Verdict {
 	own, ownErr := Unmarshal(ours.Value)
 	other, err := Unmarshal(theirs.Value)
-	isDone := own.State == Done || other.State == Done || own.supersedes(&other) || other.supersedes(&own)
-	if err != nil || (ownErr != nil && !ours.IsArchived) || isDone || other.PartOf != "" {
+	isUnreadable := err != nil || (ownErr != nil && !ours.IsArchived)
+	if isUnreadable || other.PartOf != "" {
+		return nil
+	}
+
+	// Format.Merge decides about a message that either side has completed.
+	isDone := own.State == Done || other.State == Done
+	if isDone || own.supersedes(&other) || other.supersedes(&own) {
 		return nil
 	}
 
 	a := codec.Load(other.ID, ours.Value)
 	b := codec.Load(other.ID, theirs.Value)
-	isSame := a.Kind == b.Kind && own.Workflow == other.Workflow && bytes.Equal(own.Payload, other.Payload) &&
-		!delivery.Differ(a.Stamp, b.Stamp) && !delivery.Differ(a.Fingerprint, b.Fingerprint)
+	hasSameInput := bytes.Equal(own.Payload, other.Payload) && !delivery.Differ(a.Fingerprint, b.Fingerprint)
+	hasSameOrigin := a.Kind == b.Kind && own.Workflow == other.Workflow && !delivery.Differ(a.Stamp, b.Stamp)
+	isSame := hasSameOrigin && hasSameInput
 	isBegunAgain := ours.WasRemoved || own.wasBegunAgain() || other.wasBegunAgain()
 	if !ours.IsArchived && (!isSame || isBegunAgain) {
 		a = codec.Load(other.ID, nil) // No progress of the master's version stands for any of the other.
@@ -44,8 +51,9 @@ func (messageOwner) Compare(ours, theirs cachetypes.Side) *cachetypes.Verdict {
 	// If the master has not touched the message since the fork, the other version has come from its own.
 	lacksProgress := !a.HasProgressOf(&b)
 	isComparable := isSame && !isBegunAgain && !ours.IsArchived
+	isOtherAhead := ours.IsUnchanged || (lacksProgress && b.HasProgressOf(&a))
 	switch {
-	case isComparable && (ours.IsUnchanged || (lacksProgress && b.HasProgressOf(&a))):
+	case isComparable && isOtherAhead:
 		if !ours.IsUnchanged {
 			b.AddDoubtsOf(&a)
 		}

@@ -44,7 +44,7 @@ type Config struct {
 	Reloads func() uint64
 	// NoteMaster records the last master that the database names.
 	NoteMaster func(id heartbeat.InstanceID, name string, epoch uint64)
-	// ReportLoss records a sentence about entries that were lost.
+	// ReportLoss raises the alarm that committed entries were lost. text explains that to the operator.
 	ReportLoss func(text string)
 }
 

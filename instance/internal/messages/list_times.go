@@ -23,7 +23,8 @@ var anyAttempt = timeTest{upTo: math.MaxInt64}
 // timeTestsOf returns the conditions of a query that concern the stored times.
 func timeTestsOf(q *admin.MessageQuery) (all []timeTest) {
 	add := func(t timeTest) {
-		t.from, t.upTo = q.FromMs, cmp.Or(q.ToMs, math.MaxInt64)
+		t.from = q.FromMs
+		t.upTo = cmp.Or(q.ToMs, math.MaxInt64)
 		all = append(all, t)
 	}
 
@@ -79,7 +80,8 @@ func (a *API) matchTimes(f *filter, m *kinds.Entry) (ok, lacksTimes bool) {
 	isOutsideSpan := beganLater || m.Updated < f.FromMs
 
 	for i := range f.timeTests {
-		test, times := &f.timeTests[i], a.timesOf(m)
+		test := &f.timeTests[i]
+		times := a.timesOf(m)
 		if slices.ContainsFunc(times.Tries, test.accepts) {
 			continue
 		}

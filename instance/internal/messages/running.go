@@ -15,7 +15,7 @@ import (
 // the master before it lists or shows messages.
 
 const (
-	// askTimeout limits the wait for other instances while a message is read, so that a dead one delays no answer long.
+	// askTimeout limits how long a request for messages waits for the peers, because one of them may be dead.
 	askTimeout = 500 * time.Millisecond
 	// catchUpInterval is how often a slave checks whether its copy has reached the master's position.
 	catchUpInterval = 2 * time.Millisecond

@@ -144,8 +144,10 @@ func (s *summary) estimate(f *filter, now int64) estimate {
 	}
 
 	// The index knows only the workflow and one condition.
-	hasOtherFilter := f.needsContent() || f.State != "" || f.OlderMs > 0 || f.NewerMs > 0
-	e.exact = e.exact && f.ListsSlowestFirst() && len(f.timeTests) == 1 && !hasOtherFilter
+	selectsByAge := f.OlderMs > 0 || f.NewerMs > 0
+	hasOtherFilter := f.needsContent() || f.State != "" || selectsByAge
+	selectsOnlyByDuration := f.ListsSlowestFirst() && len(f.timeTests) == 1 && !hasOtherFilter
+	e.exact = e.exact && selectsOnlyByDuration
 	if others.places != nil {
 		e.places = others.places
 	}

@@ -76,7 +76,8 @@ func (x *timeIndex) estimate(workflow string, test *timeTest) (e estimate) {
 	isWanted := make([]bool, len(x.names))
 	mayEndInSpan := x.lastEnd >= test.from && x.firstEnd < test.upTo
 	for name, number := range x.names {
-		isWanted[number] = mayEndInSpan && name.step == test.step && (workflow == "" || name.workflow == workflow)
+		isInWorkflow := workflow == "" || name.workflow == workflow
+		isWanted[number] = mayEndInSpan && name.step == test.step && isInWorkflow
 	}
 
 	for _, s := range x.steps {

@@ -26,7 +26,8 @@ func (reportedKind) ReadTimes(m *kinds.Entry, t *kinds.Times) {
 		}
 	}
 
-	hasSteps := len(r.Effects) > 0 || len(m.Steps) > 0 || (m.Step != "" && m.Step != m.Workflow)
+	namesStep := m.Step != "" && m.Step != m.Workflow
+	hasSteps := len(r.Effects) > 0 || len(m.Steps) > 0 || namesStep
 	lacksFirstAttempt := len(timings) == 0 || timings[0].Attempt > 1
 	t.Lacks.Steps = (hasSteps && lacksFirstAttempt) || len(timings) == record.MaxTimings
 

@@ -270,8 +270,8 @@ func (r *unitRun) Result() workload.Result {
 	return r.Process.Result()
 }
 
-// LastEcho returns the present time once the keeper has exited. Otherwise the keeper would seem to hang while the units
-// are being stopped.
+// LastEcho returns when the keeper last answered. After the keeper's exit it returns the present time, because the
+// keeper would otherwise seem to hang while the units are being stopped.
 func (r *unitRun) LastEcho() time.Duration {
 	if r.untilExit.Err() != nil {
 		return boottime.Now()

@@ -16,7 +16,7 @@ const (
 	accessReader
 	// accessOpen also admits strangers, who get only what public.go lists.
 	accessOpen
-	// accessProbe also admits any Host header, because a load balancer may send any name.
+	// accessProbe is for the health checks of a load balancer. It is like accessOpen, but accepts any Host header.
 	accessProbe
 )
 

@@ -61,7 +61,8 @@ func (r *reservation) beginPart(c *call.Effect) (state AnswerState) {
 		return r.beginEffect(c)
 	}
 
-	p, number := r.checkpoint(e.Part.Each), e.Part.Number
+	p := r.checkpoint(e.Part.Each)
+	number := e.Part.Number
 	switch {
 	case p.IsDone(number):
 		return AnswerCompleted

@@ -210,7 +210,8 @@ func (r *reservation) beginEffect(c *call.Effect) (state AnswerState) {
 
 	e := &r.Effects[i]
 	r.running = append(r.running, *e)
-	e.Part, e.IsPart = next.Part, next.IsPart
+	e.Part = next.Part
+	e.IsPart = next.IsPart
 	e.Outer = !c.Nested
 	e.Unknown = false
 	e.Retried = false

@@ -68,5 +68,6 @@ func (l *Ledger) isUnchanged(r *reservation) bool {
 	stored := l.store.Peek(r.Key)
 	isSameAttempt := stored.Attempts == r.Attempts && stored.Began == r.Began
 	hasDiverged := stored.Diverged && !r.Diverged
-	return isSameAttempt && !hasDiverged && stored.Open && stored.Stage() == record.StageActive
+	isStillOpen := stored.Open && stored.Stage() == record.StageActive
+	return isSameAttempt && !hasDiverged && isStillOpen
 }

@@ -168,7 +168,8 @@ func (e *Engine) VisitRunning(visit meter.Visitor) {
 // soFar describes a run that has not ended for the profile.
 func (r *run) soFar(now time.Time) meter.Run {
 	if r.span.counter == nil {
-		// The run has had no attempt in this term, so its journal is unread. If it sleeps, all its time counts as that.
+		// The run has had no attempt in this term, so the times of its steps are not loaded. If the run is sleeping,
+		// all the time since its start counts as waiting.
 		run := meter.Run{Name: meter.OfWorkflow(r.queue.name)}
 		if r.heapPlace > 0 {
 			run.Took = now.Sub(time.UnixMilli(r.created))

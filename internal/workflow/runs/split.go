@@ -166,7 +166,8 @@ func (runOwner) Compare(ours, theirs cachetypes.Side) *cachetypes.Verdict {
 
 	// The run keeps its place in the master's lane, so it takes the turn from no other.
 	other.addDoubtsOf(own)
-	other.Behind = len(other.WaitsFor) > 0 || (other.OrderKey != "" && (own.Behind || !own.pinned()))
+	lacksTurn := other.OrderKey != "" && (own.Behind || !own.pinned())
+	other.Behind = len(other.WaitsFor) > 0 || lacksTurn
 	if own.pinned() {
 		other.Place = own.Place
 	}
@@ -194,8 +195,10 @@ func (e runOwner) WhileIdle(key string, settle func() bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r := t.find(key)
-	isBusy := r != nil && (r.attempt != nil || t.save(r) != nil || (r.ended && !r.isGivenUp()))
-	if isBusy || t.checkNoLateStep(key) != nil || !settle() {
+	if r != nil && !t.prepareToSettle(r) {
+		return
+	}
+	if t.checkNoLateStep(key) != nil || !settle() {
 		return
 	}
 
@@ -234,4 +237,12 @@ func (t *term) reload(old *run) {
 		old.end.outcome = flowapi.Outcome{State: flowapi.GivenUp}
 		close(old.end.committed)
 	}
+}
+
+// prepareToSettle stores the latest state of an idle run, and reports whether another version may now replace it.
+func (t *term) prepareToSettle(r *run) bool {
+	if r.attempt != nil || t.save(r) != nil {
+		return false
+	}
+	return !r.ended || r.isGivenUp()
 }
