@@ -41,8 +41,9 @@ func (c *master) freeMemory() bool {
 
 	isShort := all.memory > all.raisedLimit(c.softMemoryLimit())
 	hasMessages := messages != nil
+	needsSpareDetails := isShort && hasMessages && c.spareDetails(all) > 0
 	switch {
-	case isShort && hasMessages && c.spareDetails(all) > 0 && c.stripNext(messages):
+	case needsSpareDetails && c.stripNext(messages):
 		return true
 	case isShort && all.evictableDiverged > c.divergedShare(all) && c.shrinkDiverged():
 		return true
@@ -63,7 +64,10 @@ func (c *master) freeMemory() bool {
 	if fullest != nil && !fullest.isMap() {
 		return c.evictFromFullest(fullest)
 	}
-	return (hasMessages && c.stripNext(messages)) || c.shrinkDiverged() || c.evictFromFullest(fullest)
+	if hasMessages && c.stripNext(messages) {
+		return true
+	}
+	return c.shrinkDiverged() || c.evictFromFullest(fullest)
 }
 
 // shrinkDiverged frees some memory of diverged entries, if it can. The values of those in flight go first, because most

@@ -49,7 +49,8 @@ func timeTestsOf(q *admin.MessageQuery) (all []timeTest) {
 func (t *timeTest) accepts(try kinds.Try) bool {
 	isInSpan := try.EndedMs >= t.from && try.EndedMs < t.upTo
 	hasOutcome := try.HasFailed || !t.hasFailed
-	return try.Step == t.step && try.TookUs >= t.leastUs && hasOutcome && isInSpan
+	isSlowTryOfStep := try.Step == t.step && try.TookUs >= t.leastUs
+	return isSlowTryOfStep && hasOutcome && isInSpan
 }
 
 // longest returns the microseconds of the longest try that meets the condition, or 0.

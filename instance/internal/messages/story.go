@@ -80,10 +80,11 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 	hasRetry := len(all) > count
 
 	// An operator's retry resets m.Since to 0, which shows it even if the story lacks it.
+	isJustRetried := m.Kind == record.Delivery && m.InFlight && m.Since == 0
 	switch {
 	case m.Stage() == record.StageCancelled:
 		all = append(all, admin.MessageEvent{Type: admin.MessageCancelled, Time: changed})
-	case m.Kind == record.Delivery && m.InFlight && m.Since == 0 && !hasRetry:
+	case isJustRetried && !hasRetry:
 		all = append(all, admin.MessageEvent{Type: admin.EventRetried, Time: changed})
 	}
 	return all

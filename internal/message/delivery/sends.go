@@ -61,7 +61,8 @@ func senderOf(ctx context.Context) *sender {
 func BeginSend(ctx, handler context.Context, hasten func(ctx context.Context)) *Send {
 	owner := senderOf(ctx)
 	var adoption uint64
-	if handler != nil && (owner == nil || owner == senderOf(handler) || owner.hasReturned.Load()) {
+	namesNoEffect := func() bool { return owner == nil || owner == senderOf(handler) || owner.hasReturned.Load() }
+	if handler != nil && namesNoEffect() {
 		owner = senderOf(handler)
 		adoption = adoptions.Add(1)
 	}

@@ -11,8 +11,11 @@ import (
 // ordered there. A mere attempt is no progress, and neither is a failure that will be retried.
 func (r *Record) HasProgressOf(other *Record) bool {
 	hasVerdict := other.Stage().IsClosed() && other.Stage() != StageGivenUp
-	isJustRetried := other.Kind == Delivery && other.Stage() == StageActive && other.Since == 0 && other.Attempts > 0
-	if (hasVerdict && r.Stage() != other.Stage()) || (isJustRetried && r.Stage().IsClosed()) {
+	lacksVerdict := hasVerdict && r.Stage() != other.Stage()
+
+	isActiveDelivery := other.Kind == Delivery && other.Stage() == StageActive
+	isJustRetried := isActiveDelivery && other.Since == 0 && other.Attempts > 0
+	if lacksVerdict || (isJustRetried && r.Stage().IsClosed()) {
 		return false
 	}
 
@@ -26,10 +29,10 @@ func (r *Record) HasProgressOf(other *Record) bool {
 	lacksParts := func(p *Checkpoint) bool { return !r.checkpointNamed(p.Name).hasProgressOf(p) }
 	lacksPublish := func(name string) bool { return !slices.Contains(r.publishes(), name) }
 
-	return !slices.ContainsFunc(other.Effects, lacksOutcome) &&
-		!slices.ContainsFunc(other.Undos, lacksUndo) &&
-		!slices.ContainsFunc(other.Checkpoints, lacksParts) &&
-		!slices.ContainsFunc(other.publishes(), lacksPublish)
+	if slices.ContainsFunc(other.Effects, lacksOutcome) || slices.ContainsFunc(other.Undos, lacksUndo) {
+		return false
+	}
+	return !slices.ContainsFunc(other.Checkpoints, lacksParts) && !slices.ContainsFunc(other.publishes(), lacksPublish)
 }
 
 // AddDoubtsOf adds the effects that other has begun, and that r does not know. It reports whether there are any. r must
@@ -89,7 +92,8 @@ func (p *Checkpoint) hasProgressOf(other *Checkpoint) bool {
 
 	for _, own := range p.Open {
 		at, isOpen := other.Find(own.Number())
-		if other.IsDone(own.Number()) || (isOpen && other.Open[at].LastDigest() != AnyItem && other.Open[at] != own) {
+		hasOtherItems := isOpen && other.Open[at].LastDigest() != AnyItem && other.Open[at] != own
+		if other.IsDone(own.Number()) || hasOtherItems {
 			return false
 		}
 	}
