@@ -13,6 +13,7 @@ import links
 
 INDEX = "docs/README.md"
 LINK_TO_PAGE = re.compile(r"\]\(([^):]+\.md)\)")
+WAYS = re.compile(r"^## Which way to use$.*?(?=^## )", re.MULTILINE | re.DOTALL)
 CODE_OR_BRACED_HEADING = re.compile(r"^ *```(?s:.*?)^ *```|^(#+ .*)\}$", re.MULTILINE)
 
 
@@ -28,12 +29,15 @@ def title(page: str) -> str:
 
 
 def sidebar(pages: list[str]) -> str:
-    """Returns mdBook's SUMMARY.md. It follows the manual's index, in which each row of the table is a part."""
+    """Returns mdBook's SUMMARY.md. It follows the manual's index, in which each heading begins a part."""
+    # The table of the ways only helps to choose. Its pages have their places in the rings.
+    index = WAYS.sub("", Path(INDEX).read_text("utf-8"))
+
     part = "Start"
     part_of = {"README.md": part, INDEX: part}
-    for line in Path(INDEX).read_text("utf-8").splitlines():
-        if line.startswith("|"):
-            part = line.split("|")[1].strip().capitalize()
+    for line in index.splitlines():
+        if line.startswith("##"):
+            part = line.lstrip("# ")
         for link in LINK_TO_PAGE.findall(line):
             part_of.setdefault(posixpath.normpath(f"docs/{link}"), part)
 
