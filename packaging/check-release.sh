@@ -2,7 +2,7 @@
 # Checks that the checked-out commit may be released under the given tag. It needs the whole git history.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-tag=${1:?give the tag of the release, such as v0.15.0}
+tag=${1:?give the tag of the release, such as v0.16.0}
 
 refuse() {
 	echo "$1" >&2
@@ -18,7 +18,7 @@ uncommitted=$(git diff --name-only HEAD && git ls-files --others --exclude-stand
 [ -z "$uncommitted" ] ||
 	refuse "${uncommitted%%$'\n'*} has changes that the tag would lack; commit them"
 
-# A tag may have a suffix, as in v0.15.0-rc1.
+# A tag may have a suffix, as in v0.16.0-rc1.
 version=$(version_of HEAD)
 [ "${tag%%-*}" = "v$version" ] ||
 	refuse "the tag is $tag, but internal/release/release.go has $version; set the version, or begin the tag with v$version"

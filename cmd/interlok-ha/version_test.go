@@ -14,12 +14,12 @@ func TestVersionLine(t *testing.T) {
 		want        string
 	}{
 		{"go build", "v0.0.0-20261123004725-276abd026970+dirty", stamped,
-			"interlok-ha 0.15.0 (276abd026970, modified) "},
-		{"go install @main", "v0.0.0-20261123004725-276abd026970", nil, "interlok-ha 0.15.0 (276abd026970) "},
+			"interlok-ha 0.16.0 (276abd026970, modified) "},
+		{"go install @main", "v0.0.0-20261123004725-276abd026970", nil, "interlok-ha 0.16.0 (276abd026970) "},
 		{"go install @main after a release", "v0.2.1-0.20261123004725-276abd026970", nil,
-			"interlok-ha 0.15.0 (276abd026970) "},
-		{"go install @v0.2.0-rc1", "v0.2.0-rc1", nil, "interlok-ha 0.15.0 go"},
-		{"go build -buildvcs=false", "(devel)", nil, "interlok-ha 0.15.0 go"},
+			"interlok-ha 0.16.0 (276abd026970) "},
+		{"go install @v0.2.0-rc1", "v0.2.0-rc1", nil, "interlok-ha 0.16.0 go"},
+		{"go build -buildvcs=false", "(devel)", nil, "interlok-ha 0.16.0 go"},
 	} {
 		info := &debug.BuildInfo{Main: debug.Module{Version: c.module}, Settings: c.settings}
 		if got := readBuild(info, true).line(); !strings.HasPrefix(got, c.want) {

@@ -7,7 +7,7 @@ package release
 
 // Version is the release number, as in CHANGELOG.md. Development builds carry it too, and differ only in their Git
 // revision.
-const Version = "0.15.0"
+const Version = "0.16.0"
 
 const (
 	// Level is the number that instances and programs announce to each other. It rises by one with each release, as

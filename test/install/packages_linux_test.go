@@ -45,7 +45,7 @@ func TestPackages(t *testing.T) {
 	root := t.TempDir()
 	command(t, built, "sh", "-c", "dpkg-deb -x *.deb "+root)
 	program := filepath.Join(root, "usr/bin/interlok-ha")
-	want := "interlok-ha 0.15.0 (" + command(t, clone, "git", "rev-parse", "--short=12", "HEAD") + ") "
+	want := "interlok-ha 0.16.0 (" + command(t, clone, "git", "rev-parse", "--short=12", "HEAD") + ") "
 	if got := command(t, "", program, "version"); !strings.HasPrefix(got, want) {
 		t.Errorf("%q, want %q…", got, want)
 	}

@@ -5,7 +5,7 @@ import re
 from ._errors import Error
 
 # These have the values of internal/release/release.go.
-VERSION = "0.15.0"
+VERSION = "0.16.0"
 LEVEL = 16
 
 ANNOUNCEMENT = f"Interlok-Ha-Version: {VERSION}\r\nInterlok-Ha-Level: {LEVEL}\r\n"

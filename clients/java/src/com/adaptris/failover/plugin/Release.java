@@ -3,7 +3,7 @@ package com.adaptris.failover.plugin;
 /** The rule by which this jar and an instance decide whether they work together. PROTOCOL.md describes it. */
 final class Release {
   // These have the values of internal/release/release.go.
-  static final String VERSION = "0.15.0";
+  static final String VERSION = "0.16.0";
   static final int LEVEL = 16;
 
   static final String VERSION_HEADER = "Interlok-Ha-Version";
