@@ -92,15 +92,14 @@ const introduction = "# HTTP API\n\n" +
 	"[flowapi](../../internal/workflow/flowapi) explain the fields: try `go doc ./internal/admin Status`. Later " +
 	"releases may add fields to the answers. A parameter that several routes share is explained only at the first " +
 	"route.\n\n" +
-	"Each route has an access level, which says who may call it over TCP. [SECURITY.md](../../SECURITY.md) has the " +
-	"details, and the rules for the Unix socket.\n\n" +
+	"Over TCP, a route needs the API token from `failover.admin.token.file`, unless it has one of the following " +
+	"access levels. [SECURITY.md](../../SECURITY.md) has the details, and the rules for the Unix socket.\n\n" +
 	"| access | who may call |\n" +
 	"|---|---|\n" +
 	"| open | anybody, but a caller without a token gets " +
 	"[only codes, counts and names](../../SECURITY.md#what-a-stranger-reads) |\n" +
 	"| reader | a caller with the API token, or with [the reader's token](../../SECURITY.md#what-a-reader-reads), " +
-	"which is in `failover.admin.reader.token.file` |\n" +
-	"| token | a caller with the API token, which is in `failover.admin.token.file` |\n"
+	"which is in `failover.admin.reader.token.file` |\n"
 
 // TestReference describes the HTTP API by internal/admin/adminserver/openapi.json, and the fields of some types by
 // their comments in Go.
@@ -152,23 +151,23 @@ func TestReference(t *testing.T) {
 // isAsset reports whether a path is a script or the style sheet of the dashboard.
 func isAsset(path string) bool { return slices.Contains([]string{".js", ".css"}, filepath.Ext(path)) }
 
-// access returns the word of the introduction's table for the callers that the operation admits.
+// access returns a sentence with the operation's access level, or nothing if the operation needs the API token.
 func (op operation) access() string {
 	needsNothing := func(schemes map[string]any) bool { return len(schemes) == 0 }
 	if len(op.Security) == 0 || slices.ContainsFunc(op.Security, needsNothing) {
-		return "open"
+		return " Access: open."
 	}
 
 	admitsReader := func(schemes map[string]any) bool { return schemes["reader"] != nil }
 	if slices.ContainsFunc(op.Security, admitsReader) {
-		return "reader"
+		return " Access: reader."
 	}
-	return "token"
+	return ""
 }
 
 func (op operation) describe() string {
-	return op.Summary + ".\n\nAccess: " + op.access() + "." +
-		op.RequestBody.describe("Request") + op.Responses["200"].describe("Response") + "\n"
+	facts := op.access() + op.RequestBody.describe("Request") + op.Responses["200"].describe("Response")
+	return op.Summary + ".\n\n" + strings.TrimSpace(facts) + "\n"
 }
 
 // describeParameters lists the parameters of the route's query. It explains each parameter once on the page, and later
