@@ -78,7 +78,7 @@ func TestReadFileReturnsAllEntriesOrAnError(t *testing.T) {
 			t.Fatalf("%s: read %q, %+v, %v, want %q and no torn write", name, got, info, err, want)
 		}
 
-		for i := range whole {
+		for i := 0; i < len(whole); i += system.Count(5, 1) {
 			if _, _, err := readContent(t, dir, whole[:i]); err == nil {
 				t.Errorf("%s: the first %d of %d bytes are accepted", name, i, len(whole))
 			}
@@ -131,11 +131,11 @@ func TestReadFileAcceptsACopyThatItsInstanceIsWriting(t *testing.T) {
 	}
 	noError(t, write())
 
-	// Read the file again and again during 200 further writes.
+	// Read the file again and again during further writes.
 	written := make(chan error, 1)
 	running.Go(func() {
 		var err error
-		for i := 0; i < 200 && err == nil; i++ {
+		for i := 0; i < system.Count(40, 200) && err == nil; i++ {
 			err = write()
 		}
 		written <- err

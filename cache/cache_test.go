@@ -79,18 +79,19 @@ func TestSnapshotToAJoinerWhileWritesGoOn(t *testing.T) {
 	master.promote(1)
 
 	// The entries overflow the log in memory, so the slave needs a snapshot.
-	for n := range 20000 {
+	entries := system.Count(7000, 20000)
+	for n := range entries {
 		master.put(fmt.Sprint("key", n), fmt.Sprintf("%0200d", n))
 	}
 
 	joiner.Follow(master.term(1), master.Addr())
-	for n := range 20000 {
+	for n := range entries {
 		if n%3 == 0 {
 			if err := master.named().Remove(t.Context(), fmt.Sprint("key", n)); err != nil {
 				t.Fatal(err)
 			}
 		} else {
-			master.put(fmt.Sprint("key", n+5000), "new")
+			master.put(fmt.Sprint("key", n+entries/4), "new")
 		}
 	}
 

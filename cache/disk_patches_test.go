@@ -14,6 +14,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func payloadOf(size int) string {
@@ -130,7 +131,7 @@ func TestFileThatIsCutInAPatchHasTheVersionBefore(t *testing.T) {
 		t.Fatalf("the later steps take %d bytes, want patches", patches)
 	}
 
-	for size := ends[0]; size <= len(file); size++ {
+	for size := ends[0]; size <= len(file); size += system.Count(7, 1) {
 		for _, zeros := range []int{0, sectorSize} {
 			cut := append(bytes.Clone(file[:size]), make([]byte, zeros)...)
 			write(t, a.path(copyFileName), cut)
@@ -155,7 +156,7 @@ func TestFileWithPatchesIsExactAfterEachFrame(t *testing.T) {
 	a := savedMaster(t, withDefaultMemory, withLogOfOneMiB)
 	states := map[uint64]sums{a.Pos().N: a.sums()}
 
-	for step := range 300 {
+	for step := range system.Count(70, 300) {
 		for range 1 + random.IntN(2) {
 			key := fmt.Sprint("k", random.IntN(12))
 			switch action := random.IntN(30); {

@@ -119,7 +119,7 @@ func FuzzBackup(f *testing.F) {
 	}
 	f.Add(good)
 	f.Add(append(bytes.Clone(good), 0))
-	for at := range good {
+	for at := 0; at < len(good); at += system.Count(5, 1) {
 		f.Add(good[:at])
 		f.Add(flipBit(good, at))
 	}
