@@ -23,6 +23,7 @@ var (
 // reports, wrapped, or delivered. The test compares what the program is told, and what a successor finds, with the
 // rules in hooks_truth_test.go.
 func TestHooksModel(t *testing.T) {
+	t.Parallel()
 	const programsPerCluster = 20
 	counts := map[string]int{}
 	for n := 0; n < *programs && !t.Failed(); n += programsPerCluster {

@@ -39,6 +39,7 @@ var modelWorkflows = []modelWorkflow{
 // cache evict the messages. A workflow that refuses duplicates must never repeat what it has completed, and no
 // acknowledged entry may be lost.
 func TestHooksModelOfSharedIDs(t *testing.T) {
+	t.Parallel()
 	counts := map[string]int{}
 	synctest.Test(t, func(t *testing.T) {
 		small := func(cfg *cache.Config) { cfg.MaxMessages = keptMessages }
