@@ -34,7 +34,7 @@ func newContest(t *testing.T, g group, current, released *source) *contest {
 	}
 
 	c.ours = c.startCluster("interlok-ha", current)
-	if released != nil && !g.isNew {
+	if released != nil {
 		c.released = c.startCluster("the release", released)
 	}
 	return c
@@ -50,8 +50,12 @@ func (c *contest) startCluster(name string, from *source) *side {
 	near, far := c.network.near, c.network.far
 	for _, name := range []string{"a", "b", "c"} {
 		run := lab.Run{Name: name, Command: program, Prefix: near.prefix(), Interface: near.card}
-		if name != "a" && far != near {
+		if name == "a" {
+			run.Set = []string{"failover.slave.position=1"} // The master has to be near its callers.
+		} else {
 			run.Prefix, run.Interface = far.prefix(), far.card
+		}
+		if name == "c" && *witness {
 			run.Set = []string{"failover.candidate=false"}
 		}
 		if c.group.via == "ha" {
@@ -61,6 +65,9 @@ func (c *contest) startCluster(name string, from *source) *side {
 	}
 
 	master := cluster.Settled(time.Minute)
+	if master.Name != "a" && far != near {
+		c.t.Fatalf("the master of %s is %s, want a", name, master.Name)
+	}
 	master.WaitStatus("both slaves are in sync", time.Minute, func(s admin.Status) bool {
 		return len(s.Cache.InSync) == 2 && s.Cache.Commit == "disk"
 	})

@@ -58,6 +58,13 @@ func (s samples) written() float64 {
 	return s.forEach(func(s sample) float64 { return float64(s.used.written) })
 }
 
+func (s samples) p99() float64 {
+	if len(s) == 0 {
+		return 0
+	}
+	return s.median(func(s sample) float64 { return s.P99.Seconds() })
+}
+
 func (s samples) addedMemory() float64 {
 	return s.median(func(s sample) float64 { return float64(s.used.memory) })
 }
@@ -99,7 +106,8 @@ func (r *report) growth(l *line) (time, memory float64) {
 
 func (r *report) printHead() {
 	printHead("line", "unit of size", "time", "p99", "CPU", "written", "memory, added", "growth: time, memory",
-		"baseline", "its time", "its CPU", "against it: rate, CPU", "against the release: rate, CPU")
+		"baseline", "its time", "its CPU", "against it: rate, CPU", "against the release: rate, CPU",
+		"the release's p99")
 }
 
 func (r *report) add(l *line) {
@@ -109,20 +117,19 @@ func (r *report) add(l *line) {
 	if time, memory := r.growth(l); time > 0 {
 		growth = fmt.Sprintf("%.1f, %.1f", time, memory)
 	}
-	p99 := l.ours.median(func(s sample) float64 { return s.P99.Seconds() })
 	peak := l.ours.median(func(s sample) float64 { return float64(s.peak) })
 
-	printRow(l.name, l.unit, duration(l.ours.seconds()), duration(p99), duration(l.ours.cpu()),
+	printRow(l.name, l.unit, duration(l.ours.seconds()), duration(l.ours.p99()), duration(l.ours.cpu()),
 		fmt.Sprintf("%.1f kB", l.ours.written()/1e3),
 		fmt.Sprintf("%.0f, %.0f MB", peak/1e6, l.ours.addedMemory()/1e6), growth,
 		l.baseline, duration(l.base.seconds()), duration(l.base.cpu()),
-		l.ours.ratios(l.base), l.ours.ratios(l.released))
+		l.ours.ratios(l.base), l.ours.ratios(l.released), duration(l.released.p99()))
 }
 
 func (r *report) printSummary() {
 	printHead("target", "measured", "wanted")
 	for _, l := range r.lines {
-		if target := rateTargets[l.name]; target != 0 {
+		if target := rateTargets[*roundTrip][l.name]; target != 0 {
 			printRow(fmt.Sprintf("%s against %s: rate, CPU", l.name, l.baseline), l.ours.ratios(l.base),
 				fmt.Sprint("a rate of at least ", target))
 		}

@@ -23,14 +23,15 @@ var (
 	profile   = flag.String("profile", "", "the absolute path of a folder for a CPU profile of each line, by perf")
 	roundTrip = flag.Duration("rtt", 0, "the round trip between the copies, in whole milliseconds; it needs root")
 	standbys  = flag.Int("standbys", 1, "how many standbys the inbox has, of which one has to acknowledge")
+	witness   = flag.Bool("witness", false, "make our third instance a witness")
 	settings  = flag.String("set", "", "further settings of our instances, with spaces between them")
 )
 
-// line is a row at one size, with what was measured.
+// line is a row at one size and one number of callers, with what was measured.
 type line struct {
 	row
-	name string
-	size int
+	name          string
+	size, callers int
 	// tenth is the name of the same row at a tenth of the size.
 	tenth string
 
@@ -79,11 +80,12 @@ func (g group) selectedLines(t *testing.T) (lines []*line) {
 	must(t, err)
 
 	for _, r := range g.rows {
-		for _, size := range r.sizes {
-			l := &line{row: r, name: g.lineName(r, size), size: size}
-			if size >= 10 {
-				l.tenth = g.lineName(r, size/10)
-			}
+		// On one machine, the lines with a few callers lie between their neighbours, and would only add time.
+		if *only == "" && *roundTrip == 0 && slices.Equal(r.callers, few) {
+			continue
+		}
+
+		for _, l := range g.linesOf(r) {
 			if pattern.MatchString(l.name) || *only == "targets" && hasTarget(l.name) {
 				lines = append(lines, l)
 			}
@@ -92,6 +94,19 @@ func (g group) selectedLines(t *testing.T) (lines []*line) {
 
 	if g.fill != "" {
 		slices.SortStableFunc(lines, func(a, b *line) int { return cmp.Compare(a.size, b.size) })
+	}
+	return lines
+}
+
+func (g group) linesOf(r row) (lines []*line) {
+	for _, callers := range r.callers {
+		for _, size := range r.sizes {
+			l := &line{row: r, name: g.lineName(r, size, callers), size: size, callers: callers}
+			if size >= 10 {
+				l.tenth = g.lineName(r, size/10, callers)
+			}
+			lines = append(lines, l)
+		}
 	}
 	return lines
 }
@@ -113,7 +128,7 @@ func (c *contest) measure(l *line) {
 	} else {
 		entrants = append(entrants, entrant{c.peer(l.baseline), load, &l.base})
 	}
-	if c.released != nil {
+	if c.released != nil && !slices.Contains(newWorks, l.work) {
 		entrants = append(entrants, entrant{c.released, load, &l.released})
 	}
 

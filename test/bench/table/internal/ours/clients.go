@@ -37,6 +37,7 @@ func clientWorks(program, socket string) map[string]turn.Work {
 
 	backup := filepath.Join(os.TempDir(), "backup")
 	show := "/v1/messages/show?brief=true&id="
+	slow := "/v1/messages?slowerThanUs=1000"
 	search := "/v1/messages?deep=true&search=" + url.QueryEscape(turn.Declined)
 	return map[string]turn.Work{
 		"shell/steps": turn.Repeated(c.steps),
@@ -53,9 +54,13 @@ func clientWorks(program, socket string) map[string]turn.Work {
 		"cli/search": turn.Query(func(string) error {
 			return c.cli("", turn.Declined, "messages", "ls", "--search", turn.Declined)
 		}),
+		"cli/slow": turn.Query(func(string) error {
+			return c.cli("", turn.StoredPrefix, "messages", "ls", "--slower-than", "1ms")
+		}),
 
 		"dashboard/ls":     turn.Query(func(id string) error { return c.get(id, "/v1/messages") }),
 		"dashboard/search": turn.Query(func(string) error { return c.get(turn.Declined, search) }),
+		"dashboard/slow":   turn.Query(func(string) error { return c.get(turn.StoredPrefix, slow) }),
 		"dashboard/show":   turn.Query(func(id string) error { return c.get(id, show+id) }),
 		"dashboard/counts": turn.Query(func(string) error { return c.get("orders", "/v1/messages/workflows?reuse=1") }),
 		"dashboard/status": turn.Query(func(string) error { return c.get("master", "/v1/status") }),

@@ -20,6 +20,8 @@ const (
 	status = "SELECT * FROM pg_stat_replication"
 	search = `SELECT *, count(*) OVER () FROM messages WHERE concat_ws(' ', id, workflow, error) ILIKE '%' || $1 || '%'
 		ORDER BY changed DESC LIMIT 100`
+	slow = `SELECT *, (SELECT count(*) FROM messages WHERE took >= '1 ms') FROM messages WHERE took >= '1 ms'
+		ORDER BY took DESC LIMIT 100`
 )
 
 // clientWorks has psql in place of curl and our command line, and a query behind an HTTP server in place of a route of
@@ -49,6 +51,7 @@ func (in inbox) clientWorks(socket net.Listener) map[string]turn.Work {
 
 		"cli/ls":     turn.Query(func(id string) error { return in.psql(id, list) }),
 		"cli/search": turn.Query(func(string) error { return in.psql(turn.Declined, search, turn.Declined) }),
+		"cli/slow":   turn.Query(func(string) error { return in.psql(turn.StoredPrefix, slow) }),
 		"cli/show":   turn.Query(func(id string) error { return in.psql(id, show, id) }),
 		"cli/status": turn.Query(func(string) error { return in.psql("quorum", status) }),
 		"cli/export": turn.Query(func(id string) error {
@@ -60,6 +63,7 @@ func (in inbox) clientWorks(socket net.Listener) map[string]turn.Work {
 
 		"dashboard/ls":     turn.Query(func(id string) error { return route(id, "ls", "") }),
 		"dashboard/search": turn.Query(func(string) error { return route(turn.Declined, "search", turn.Declined) }),
+		"dashboard/slow":   turn.Query(func(string) error { return route(turn.StoredPrefix, "slow", "") }),
 		"dashboard/show":   turn.Query(func(id string) error { return route(id, "show", id) }),
 		"dashboard/counts": turn.Query(func(string) error { return route("orders", "counts", "") }),
 		"dashboard/status": turn.Query(func(string) error { return route("quorum", "status", "") }),
@@ -90,6 +94,7 @@ func (in inbox) steps(id string, producers int) error {
 var routes = map[string]string{
 	"/ls":      list,
 	"/search":  search,
+	"/slow":    slow,
 	"/show":    show,
 	"/counts":  totals,
 	"/status":  status,

@@ -19,8 +19,10 @@ import (
 const schema = `
 CREATE TABLE inbox (id text PRIMARY KEY, effects int, result text, done boolean NOT NULL DEFAULT false);
 CREATE TABLE entries (key text PRIMARY KEY, value text);
-CREATE TABLE messages (id text PRIMARY KEY, workflow text, state text, result text, error text, changed timestamptz);
-CREATE INDEX ON messages (changed)`
+CREATE TABLE messages (id text PRIMARY KEY, workflow text, state text, result text, error text, changed timestamptz,
+	took interval);
+CREATE INDEX ON messages (changed);
+CREATE INDEX ON messages (took)`
 
 // These statements are used through the driver and through psql.
 const (
@@ -172,12 +174,14 @@ func syncPath(path string) error {
 }
 
 // fill adds messages until there are so many. Without its last statements, they would run during a later turn.
+// Each message has taken at least a millisecond, as ours have in a crowd of callers.
 func (in inbox) fill(_ string, total int) error {
 	ctx := context.Background()
 	_, err := in.db.Exec(ctx, `WITH added AS (
 			INSERT INTO messages
 			SELECT $2 || n, 'orders', CASE n % $3 WHEN 0 THEN 'failed' ELSE 'done' END, $4,
-				CASE n % $3 WHEN 0 THEN $5 ELSE '' END, clock_timestamp()
+				CASE n % $3 WHEN 0 THEN $5 ELSE '' END, clock_timestamp(),
+				(1 + 30 * random()) * interval '1 ms'
 			FROM generate_series((SELECT count(*) + 1 FROM messages), $1) n RETURNING id)
 		INSERT INTO inbox SELECT id, 1, $4, true FROM added`,
 		total, turn.StoredPrefix, turn.DeclineEvery, turn.Receipt, turn.Declined)

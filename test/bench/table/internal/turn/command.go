@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-// commandMemory is Result.CommandMemory of the present turn. The works that run commands have one caller.
+// commandMemory is Result.CommandMemory of the present turn. With several callers it may be too low.
 var commandMemory atomic.Int64
 
 // Command runs a command as a shell would, and fails unless its output contains want.
