@@ -67,9 +67,6 @@ type Config struct {
 	// Standby makes [Prepare] start COMMAND before this instance is master. COMMAND must then stay idle until
 	// it has a lease, for example by running "interlok-ha wait". No time limit applies while COMMAND waits.
 	Standby bool
-	// NewPrivileges allows COMMAND to run setuid programs such as sudo. Such a program loses its parent-death
-	// signal, so it may keep running if the keeper process is killed.
-	NewPrivileges bool
 	// Executable is the program file from which the keeper process is started. The program has to contain
 	// this package. Empty means the running program, even if its file was replaced.
 	Executable string

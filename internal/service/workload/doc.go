@@ -82,8 +82,8 @@
 //
 // If COMMAND asks another program to start a process (docker run, systemctl, ssh, at), this process is
 // no descendant of COMMAND. A process in uninterruptible sleep dies only when the kernel wakes it.
-// COMMAND cannot gain privileges by set-user-id programs unless [Config.NewPrivileges] is set, because
-// such a program would lose its parent-death signal.
+// COMMAND cannot gain privileges by set-user-id programs, because such a program would lose its
+// parent-death signal.
 //
 // The obituary covers the node's process and COMMAND's descendants. Other processes that the node
 // started, such as a health command, were never allowed to work, so the keeper does not wait for them.

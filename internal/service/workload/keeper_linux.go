@@ -137,10 +137,8 @@ func (k *keeper) harden() (err error) {
 	if err := BecomeSubreaper(); err != nil {
 		return err
 	}
-	if !k.order.Privileges {
-		if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
-			return fmt.Errorf("cannot set no_new_privs, which keeps the command from gaining privileges: %w", err)
-		}
+	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
+		return fmt.Errorf("cannot set no_new_privs, which keeps the command from gaining privileges: %w", err)
 	}
 	if k.timer, err = unix.TimerfdCreate(unix.CLOCK_BOOTTIME, unix.TFD_CLOEXEC|unix.TFD_NONBLOCK); err != nil {
 		return fmt.Errorf("cannot create timer: %w", err)

@@ -20,8 +20,7 @@ type order struct {
 	// Files has the descriptors above 2 that COMMAND inherits, in ascending order.
 	Files []int `json:",omitempty"`
 	// Group is the process group that COMMAND joins. With 0, COMMAND gets a new group.
-	Group      int  `json:",omitempty"`
-	Privileges bool `json:",omitempty"`
+	Group int `json:",omitempty"`
 	// Standby is true if COMMAND starts before the instance is master.
 	Standby bool `json:",omitempty"`
 	// Stop is the signal for a planned stop of COMMAND.

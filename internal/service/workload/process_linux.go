@@ -73,7 +73,7 @@ func (p *Process) startKeeper(path string, conn, self *os.File) (*os.Process, er
 	files := []*os.File{p.cfg.Stdin, p.cfg.Stdout, p.cfg.Stderr, conn}
 	o := order{
 		Instance: [8]byte(p.term.ID[:8]), Held: len(p.cfg.HoldFiles),
-		Privileges: p.cfg.NewPrivileges, Standby: p.cfg.Standby, path: path, argv: p.cfg.Command,
+		Standby: p.cfg.Standby, path: path, argv: p.cfg.Command,
 		Addresses: p.cfg.Addresses, Notify: slices.Clone(p.cfg.Notify), Cgroup: p.cfg.Cgroup,
 		Stop: cmp.Or(unix.SignalNum("SIG"+strings.ToUpper(p.cfg.StopSignal)), unix.SIGTERM), StopMain: p.cfg.StopMain,
 	}
