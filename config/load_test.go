@@ -339,14 +339,18 @@ func TestJavaExamples(t *testing.T) {
 	for _, tt := range []struct{ name, text, want string }{
 		{"3.0.6", "failover.group=230.0.0.1\nfailover.port=2710\nfailover.delay=1000\nfailover.retries=5\n", "3.0.6 1s×5 230.0.0.1:2710"},
 		{"3.3 multicast", "failover.multicast.group=224.0.0.4\nfailover.multicast.port=4446\nfailover.slave.position=2\nfailover.ping.interval.seconds=3\nfailover.instance.timeout.seconds=20\n", "3.3 multicast 224.0.0.4:4446 2 3s 20s"},
-		{"3.3 tcp", "failover.socket.mode=tcp\nfailover.tcp.port=4446\nfailover.tcp.peers=localhost:4444;localhost:4445\n", "3.3 tcp 10.9.8.7:4446 [{localhost 4444} {localhost 4445}]"},
+		{
+			"3.3 tcp",
+			"failover.socket.mode=tcp\nfailover.tcp.port=4446\nfailover.tcp.peers=localhost:4444;localhost:4445\n",
+			"3.3 tcp :4446 [{localhost 4444} {localhost 4445}]",
+		},
 	} {
 		in(t, map[string]string{
 			"bootstrap.properties":    "adapterConfigUrl.1=file://localhost/./config/adapter.xml\nmanagementComponents=jetty:jmx\n" + tt.text,
 			"adp-profiler.properties": pluginFactory + "=com.adaptris.failover.plugin.FailoverInterlokPluginFactory\n",
 		})
 		src := source()
-		src.File, src.hostAddress = "bootstrap.properties", "10.9.8.7"
+		src.File = "bootstrap.properties"
 		s, err := Load(src)
 		if err != nil {
 			t.Errorf("%s: %v", tt.name, err)
