@@ -195,9 +195,6 @@ func (c *Codec) Name() string {
 	return (&Ping{Host: c.host, Port: c.port}).Name()
 }
 
-// Signs returns false, because pings carry no signature.
-func (*Codec) Signs() bool { return false }
-
 // Seal encodes the packet p as a 70-byte ping and appends it to dst. To select the old 24-byte format, which
 // has no host, set p.Name to p.Instance.UUID(). Seal returns [heartbeat.ErrField] if p.Instance is zero.
 func (c *Codec) Seal(dst []byte, p *heartbeat.Packet) ([]byte, error) {

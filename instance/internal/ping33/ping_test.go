@@ -154,8 +154,8 @@ func TestPingRefused(t *testing.T) {
 // TestPingCodec: what of a packet goes over the wire and comes back.
 func TestPingCodec(t *testing.T) {
 	c, err := NewCodec("host", 20001)
-	if err != nil || c.Name() != "host:20001" || c.Signs() {
-		t.Fatalf("codec has name %q, signs: %t, error %v; want host:20001, unsigned", c.Name(), c.Signs(), err)
+	if err != nil || c.Name() != "host:20001" {
+		t.Fatalf("codec has name %q, error %v; want host:20001", c.Name(), err)
 	}
 	for _, tt := range []struct {
 		state, want heartbeat.State
