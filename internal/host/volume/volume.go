@@ -39,10 +39,11 @@ func IsMissing(s State) bool {
 	if !s.MustLast || isScratch(s) {
 		return false
 	}
-	return isOverlay(nearestExisting(s.Dir)) && !hasSystemd()
+	return isOverlay(NearestExisting(s.Dir)) && !hasSystemd()
 }
 
-func nearestExisting(dir string) string {
+// NearestExisting returns dir, or the nearest directory above it that exists.
+func NearestExisting(dir string) string {
 	for _, err := os.Stat(dir); err != nil && dir != filepath.Dir(dir); _, err = os.Stat(dir) {
 		dir = filepath.Dir(dir)
 	}

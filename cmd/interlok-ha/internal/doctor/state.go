@@ -15,6 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance"
 	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/host/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/host/volume"
 )
 
 // serviceStateHome is where the services of the package keep their state. It is a variable for the tests.
@@ -24,7 +25,7 @@ var serviceStateHome = "/var/lib"
 // one in the same folder. The answer depends on the user, so it checks as the user of the systemd service, if there is
 // one.
 func (p Machine) checkState(cs *Checks) {
-	nearest := nearestExisting(p.Settings.StateDir)
+	nearest := volume.NearestExisting(p.Settings.StateDir)
 	runs := p.Status != nil || p.StatusError != nil
 
 	// If the settings name a directory that no running instance uses yet, the service must be able to create and write
