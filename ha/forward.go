@@ -16,6 +16,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/host/timing"
 )
 
 const (
@@ -282,10 +284,7 @@ func keepBody(r *http.Request) (rewind func(), err error) {
 // request to m. If m's machine is dead, the kernel would keep retransmitting that request for a quarter of an hour.
 func (c *Cluster) awaitDeposed(ctx context.Context, m Master) {
 	for missed := 0; missed < 2 && ctx.Err() == nil; missed++ {
-		select {
-		case <-time.After(reachTimeout / 2):
-		case <-ctx.Done():
-		}
+		timing.Sleep(ctx, reachTimeout/2)
 		if c.Who() == m {
 			missed = -1 // the loop's increment makes this 0
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/host/timing"
 )
 
 // maxReadyDelay is how long an instance waits for a role before it sends READY to systemd anyway. Without
@@ -42,9 +43,7 @@ func (a *app) notifySystemd(ctx context.Context, status func() admin.Status) {
 
 		a.sendToSystemd(text)
 
-		select {
-		case <-time.After(every):
-		case <-ctx.Done():
+		if !timing.Sleep(ctx, every) {
 			return
 		}
 	}

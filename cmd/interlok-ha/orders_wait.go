@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
+	"github.com/interlok-ha/interlok-ha/internal/host/timing"
 )
 
 // This file has what the subcommands print while a handover waits.
@@ -75,13 +76,7 @@ func (a *app) showProgress(
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		for shown := ""; c != nil; {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(time.Second):
-			}
-
+		for shown := ""; c != nil && timing.Sleep(ctx, time.Second); {
 			s, _ := c.Status(ctx) // the subcommand's own request reports an instance that does not answer
 			if text := describe(s); text != "" && text != shown {
 				screen.PrintLine(a.stderr, "interlok-ha: "+text)

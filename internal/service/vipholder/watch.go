@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/host/timing"
 	"github.com/interlok-ha/interlok-ha/internal/service/vip"
 )
 
@@ -124,22 +125,15 @@ func (h *Holder) Watch(ctx context.Context) error {
 
 // round probes for some of the addresses, and records the results.
 func (h *Holder) round(ctx context.Context, w *watcher) {
-	wait := func(d time.Duration) {
-		select {
-		case <-ctx.Done():
-		case <-time.After(d):
-		}
-	}
-
 	before, _ := h.owner()
 	w.setOwner(before)
 	if before == (owner{}) {
-		wait(roundTime / 2)
+		timing.Sleep(ctx, roundTime/2)
 		return
 	}
 
 	// An address whose query cannot be sent gets no result, and a broken interface is reported by Unfit.
-	t, _ := h.sys.probe(w.nextAddresses(), func() { wait(roundTime) })
+	t, _ := h.sys.probe(w.nextAddresses(), func() { timing.Sleep(ctx, roundTime) })
 	after, age := h.owner()
 	if w.setOwner(after) || ctx.Err() != nil { // The addresses may have been moving during the probe.
 		return
