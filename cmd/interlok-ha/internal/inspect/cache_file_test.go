@@ -12,8 +12,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/spf13/cobra"
-
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/mirror"
@@ -73,8 +71,8 @@ func TestFileIsReadWithoutAnInstance(t *testing.T) {
 	} {
 		var stdout, stderr strings.Builder
 		in := Inspector{
-			Printer:          &screen.Printer{Out: &stdout, Err: &stderr, Format: tt.format, Getenv: os.Getenv},
-			AddInstanceFlags: func(cmd *cobra.Command) { cmd.Flags().String("output", "", "") },
+			Printer:         &screen.Printer{Out: &stdout, Err: &stderr, Format: tt.format, Getenv: os.Getenv},
+			InstanceCommand: connectTo(nil),
 		}
 		cmd := in.CacheCmd()
 		cmd.SetArgs(slices.Insert(strings.Fields(tt.args), 1, "--file", path))

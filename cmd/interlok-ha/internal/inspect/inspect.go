@@ -16,29 +16,15 @@ import (
 type Inspector struct {
 	*screen.Printer
 	Stdin io.Reader
-	// AddInstanceFlags adds the flags that select an instance, and Connect returns a client for that instance.
-	AddInstanceFlags func(*cobra.Command)
-	Connect          func(*cobra.Command) (*adminclient.Client, error)
+	// InstanceCommand sets up a subcommand that connects to an instance, and adds the flags that select the instance.
+	InstanceCommand func(*cobra.Command, func(*cobra.Command, *adminclient.Client) error) *cobra.Command
+	// Connect returns a client for that instance.
+	Connect func(*cobra.Command) (*adminclient.Client, error)
 	// ReserveExitCode1 is the PreRun hook of a subcommand whose exit code 1 has a meaning of its own, such as "the
 	// copies differ". It makes errors exit with 3 instead.
 	ReserveExitCode1 func(*cobra.Command, []string)
 	// AimRemedies adds the flags that choose an instance to the commands in findings.
 	AimRemedies func(*cobra.Command, admin.Status, ...[]admin.Finding)
-}
-
-// InstanceCommand sets up cmd as a subcommand that connects to an instance.
-func (in *Inspector) InstanceCommand(
-	cmd *cobra.Command, run func(*cobra.Command, *adminclient.Client) error,
-) *cobra.Command {
-	in.AddInstanceFlags(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		c, err := in.Connect(cmd)
-		if err != nil {
-			return err
-		}
-		return run(cmd, c)
-	}
-	return cmd
 }
 
 // noteTruncated prints a remark that a list is incomplete. A script that has passed --limit expects that, so with that

@@ -84,13 +84,24 @@ func clientOf(t *testing.T, instance http.HandlerFunc) *adminclient.Client {
 	return adminclient.New(dir + "/s")
 }
 
+type clientAction = func(*cobra.Command, *adminclient.Client) error
+
+// connectTo returns an [Inspector].InstanceCommand whose subcommands use this client.
+func connectTo(c *adminclient.Client) func(*cobra.Command, clientAction) *cobra.Command {
+	return func(cmd *cobra.Command, run clientAction) *cobra.Command {
+		cmd.Flags().String("output", "", "")
+		cmd.RunE = func(cmd *cobra.Command, _ []string) error { return run(cmd, c) }
+		return cmd
+	}
+}
+
 // runWith runs a subcommand of messages with this client.
 func runWith(c *adminclient.Client, format string, args ...string) (stdout, stderr string, _ error) {
 	var out, notes strings.Builder
 	in := Inspector{
-		Printer:          &screen.Printer{Out: &out, Err: &notes, Format: format, Getenv: os.Getenv},
-		AddInstanceFlags: func(*cobra.Command) {},
-		Connect:          func(*cobra.Command) (*adminclient.Client, error) { return c, nil },
+		Printer:         &screen.Printer{Out: &out, Err: &notes, Format: format, Getenv: os.Getenv},
+		InstanceCommand: connectTo(c),
+		Connect:         func(*cobra.Command) (*adminclient.Client, error) { return c, nil },
 	}
 	cmd := in.MessagesCmd()
 	cmd.SetArgs(args)
