@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/ping33"
 )
@@ -88,16 +87,5 @@ func newTimers(interval, timeout time.Duration) timers {
 		settle:   interval * 3 / 2,
 		yield:    3 * interval,
 		java:     JavaMonitor + interval,
-	}
-}
-
-// Timers returns this machine's timeouts, converted to an election.Timers.
-func (m *Machine) Timers() election.Timers {
-	return election.Timers{
-		Delay:   m.timers.interval,
-		Down:    m.timers.timeout,
-		Lease:   m.timers.guard,
-		Window:  m.timers.settle,
-		Backoff: m.timers.yield,
 	}
 }

@@ -143,7 +143,6 @@ type Orders interface {
 type packetConn interface {
 	listen.Conn
 	broadcast.Conn
-	LocalAddr() netip.AddrPort
 	Close() error
 }
 
