@@ -35,7 +35,7 @@ type Unit struct {
 	Optional          bool     // whether it has a condition besides that of `unit setup`
 
 	// These fields describe a service. BeforeAndAfter has the commands of ExecStartPre= and ExecStartPost=.
-	Type, User, PAMName   string
+	Type, PAMName         string
 	PIDFile               string
 	RemainAfterExit       bool
 	Start, BeforeAndAfter []Command // Start has those of ExecStart=.
@@ -100,7 +100,6 @@ func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 		Triggers:        p.words("Triggers"),
 		After:           p.words("After"),
 		Slice:           get[string](p, "Slice"),
-		User:            get[string](p, "User"),
 		PAMName:         get[string](p, "PAMName"),
 		PIDFile:         get[string](p, "PIDFile"),
 		RemainAfterExit: get[bool](p, "RemainAfterExit"),
