@@ -38,6 +38,10 @@ func (r *Record) HasProgressOf(other *Record) bool {
 // AddDoubtsOf adds the effects that other has begun, and that r does not know. It reports whether there are any. r must
 // have all progress of other, so those effects have no outcome.
 func (r *Record) AddDoubtsOf(other *Record) bool {
+	for _, p := range other.Checkpoints {
+		r.addOpenPartsOf(p)
+	}
+
 	effects := r.effectsByName()
 	for _, e := range other.Effects {
 		if _, isKnown := effects[[2]string{e.Name, e.ID}]; !isKnown && !r.hasDonePart(e.Part) {
@@ -46,6 +50,21 @@ func (r *Record) AddDoubtsOf(other *Record) bool {
 		}
 	}
 	return len(r.Effects) > len(effects)
+}
+
+// addOpenPartsOf adds the parts that have begun only according to other, which is a checkpoint of another record.
+func (r *Record) addOpenPartsOf(other *Checkpoint) {
+	p := r.checkpointNamed(other.Name)
+	if p.Last == 0 {
+		*p = Checkpoint{Name: other.Name, Key: other.Key, Order: r.NextOrder()}
+		r.Checkpoints = append(r.Checkpoints, p)
+	}
+
+	for _, part := range other.Open {
+		if n := part.Number(); !p.IsDone(n) && p.openPart(n).LastDigest() == AnyItem {
+			p.Begin(n, part.Digest())
+		}
+	}
 }
 
 func (r *Record) effectsByName() map[[2]string]Effect {
@@ -83,17 +102,36 @@ func (r *Record) hasDonePart(p Part) bool {
 	return !p.IsZero() && r.checkpointNamed(p.Each).IsDone(p.Number)
 }
 
-// hasProgressOf reports whether p has begun each part that other has, with the same item or correction, and has
-// completed at least the same ones.
+// openPart returns a part that is not done. One that has not begun has no digest.
+func (p *Checkpoint) openPart(number uint64) OpenPart {
+	if at, isOpen := p.Find(number); isOpen {
+		return p.Open[at]
+	}
+	return OpenPart{number}
+}
+
+// hasProgressOf reports whether p has completed each part that other has, and has each of its corrections. A part that
+// has only begun is no progress, but the two conflict if they have begun it with different items.
 func (p *Checkpoint) hasProgressOf(other *Checkpoint) bool {
-	if p.Last < other.Last || other.Unreadable != nil {
+	isDoneThere := func(own OpenPart) bool { return other.IsDone(own.Number()) }
+	if other.Unreadable != nil || slices.ContainsFunc(p.Open, isDoneThere) {
 		return false
 	}
+	for n := other.Last; n > p.Last; n-- {
+		if other.IsDone(n) {
+			return false
+		}
+	}
 
-	for _, own := range p.Open {
-		at, isOpen := other.Find(own.Number())
-		hasOtherItems := isOpen && other.Open[at].LastDigest() != AnyItem && other.Open[at] != own
-		if other.IsDone(own.Number()) || hasOtherItems {
+	for _, theirs := range other.Open {
+		if p.IsDone(theirs.Number()) || theirs.LastDigest() == AnyItem {
+			continue
+		}
+
+		own := p.openPart(theirs.Number())
+		lacksRelease := theirs.MayChange() && own != theirs
+		hasOtherItem := own.LastDigest() != AnyItem && own.LastDigest() != theirs.LastDigest()
+		if lacksRelease || hasOtherItem {
 			return false
 		}
 	}
