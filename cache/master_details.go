@@ -1,6 +1,8 @@
 package cache
 
-// The details of a message are the parts of its value that only an operator reads; see Format.DetailSize. The master
+import "bytes"
+
+// The details of a message are the parts of its value that only an operator reads; see Format.Strip. The master
 // removes them by amendments when freeMemory needs their memory.
 
 // MayStoreDetails implements [cachetypes.Amender].
@@ -43,10 +45,14 @@ func (c *master) strip(t *table, e *entry) bool {
 		return false
 	}
 
-	stripped := c.cfg.Format.Strip(e.value(), func(key string) bool {
+	stripped := c.cfg.Format.Strip.WithoutDetails(e.value(), func(key string) bool {
 		other := t.peek(key)
 		return other != nil && e.recordNumber < other.recordNumber
 	})
+	if bytes.Equal(stripped, e.value()) {
+		return false // The value only looks like a message.
+	}
+
 	c.amendAndLog(t, e, stripped)
 	return true
 }

@@ -39,7 +39,7 @@ func (r *replica) useAsArchive(t *table) {
 	t.archived = &archiveState{Catalog: archive.NewCatalog(), ahead: map[uint32]archivedEntry{}}
 	t.maps = nil
 	t.messageID = nil
-	t.detailSize = nil
+	t.stripper = nil
 	t.workflowShares = workflowShares{archive.WorkflowOf, map[string]*uint32{}}
 	r.archive = t
 }

@@ -2,7 +2,7 @@ package cache
 
 // detailMemory returns the part of an entry's memory that the details of its message take. e may be nil.
 func (t *table) detailMemory(e *entry) int64 {
-	if e == nil || t.detailSize == nil {
+	if e == nil || t.stripper == nil {
 		return 0
 	}
 	return withAllocatorWaste(int64(t.detailSizes[e.slot]))
@@ -10,14 +10,14 @@ func (t *table) detailMemory(e *entry) int64 {
 
 // measureDetails notes the size of the details in the new value of e, and adds them to the table's totals.
 func (t *table) measureDetails(e *entry) {
-	if t.detailSize == nil {
+	if t.stripper == nil {
 		return
 	}
 
 	for int(e.slot) >= len(t.detailSizes) {
 		t.detailSizes = append(t.detailSizes, 0)
 	}
-	t.detailSizes[e.slot] = uint32(t.detailSize(e.value()))
+	t.detailSizes[e.slot] = uint32(t.stripper.DetailSize(e.value()))
 	t.accountDetails(e, 1)
 }
 

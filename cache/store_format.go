@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/cache/agenda"
+	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/message/archive"
 )
 
@@ -28,15 +29,8 @@ type Format struct {
 	// to apply the ordinary rules for diverged entries.
 	Merge func(current, diverged []byte) (merged []byte, inFlight bool)
 
-	// DetailSize returns how many bytes of a value are details that only an operator reads, such as labels. Those have
-	// a share of the memory, and beyond it use only what is spare. DetailSize needs Strip.
-	DetailSize func(value []byte) int
-	// Strip returns a value without its details. The master calls it for the values of the default cache when memory is
-	// short.
-	//
-	// predates reports whether the value was written before the entry with another key. The stripped value gets a new
-	// record number, so this is the last chance to find that out.
-	Strip func(value []byte, predates func(key string) bool) []byte
+	// Strip removes what only an operator reads from the values of the default cache, when memory is short.
+	Strip cachetypes.Stripper
 	// Summarize returns what the archive keeps of an evicted value. ok is false if such a value is never archived.
 	Summarize func(value []byte) (_ archive.Item, ok bool)
 

@@ -59,8 +59,14 @@ func (m *Mirror) encode(msg *codec.Envelope) (err error) {
 	return err
 }
 
-// stripDetails returns a message without its details; see [cache.Format].Strip.
-func stripDetails(value []byte, predates func(key string) bool) []byte {
+// stripper is the [cache.Format].Strip for messages.
+type stripper struct{}
+
+// DetailSize returns the size of a message's details.
+func (stripper) DetailSize(value []byte) int { return codec.DetailSize(value) }
+
+// WithoutDetails returns a message without its details.
+func (stripper) WithoutDetails(value []byte, predates func(key string) bool) []byte {
 	msg, err := codec.Decode(value)
 	if err != nil {
 		return value

@@ -109,7 +109,20 @@ func idOfOrder(value []byte) []byte {
 	return nil
 }
 
-// orderFormat describes the orders of a fullHistory. The details of an order follow a plus sign.
+// orderStripper removes the details of an order, which follow a plus sign.
+type orderStripper struct{}
+
+func (orderStripper) DetailSize(value []byte) int {
+	_, details, _ := bytes.Cut(value, []byte("+"))
+	return len(details)
+}
+
+func (orderStripper) WithoutDetails(value []byte, _ func(string) bool) []byte {
+	stripped, _, _ := bytes.Cut(value, []byte("+"))
+	return stripped
+}
+
+// orderFormat describes the orders of a fullHistory.
 var orderFormat = cache.Format{
 	ID: idOfOrder,
 	WorkflowOf: func(value []byte) []byte {
@@ -118,14 +131,7 @@ var orderFormat = cache.Format{
 		}
 		return []byte("orders")
 	},
-	DetailSize: func(value []byte) int {
-		_, details, _ := bytes.Cut(value, []byte("+"))
-		return len(details)
-	},
-	Strip: func(value []byte, _ func(string) bool) []byte {
-		stripped, _, _ := bytes.Cut(value, []byte("+"))
-		return stripped
-	},
+	Strip: orderStripper{},
 	Summarize: func(value []byte) (archive.Item, bool) {
 		hash := archive.HashOf(string(idOfOrder(value)), "")
 		return archive.Item{Workflow: "orders", Hash: hash, Outcome: []byte(":done")}, true

@@ -13,7 +13,6 @@ import (
 type cursor struct {
 	buf      []byte // the bytes written so far, or the bytes left to decode
 	decoding bool
-	skims    bool // decoding checks the strings and lists, but leaves them empty, so that it allocates nothing
 	err      error
 }
 
@@ -82,9 +81,7 @@ func textField[T string | []byte](c *cursor, v *T, maxLen int) {
 		c.fail(fmt.Errorf("a field of %d bytes is too long; the limit is %d", size, maxLen))
 	}
 	if c.decoding && c.err == nil && size > 0 {
-		if _, isString := any(v).(*string); !isString || !c.skims {
-			*v = T(c.buf[:size:size])
-		}
+		*v = T(c.buf[:size:size])
 		c.buf = c.buf[size:]
 	}
 }

@@ -154,11 +154,7 @@ func (m *Envelope) fields(c *cursor) {
 
 	steps := len(m.Steps)
 	numberField(c, &steps, MaxSteps)
-	if c.skims {
-		for i := 0; i < steps && c.err == nil; i++ {
-			c.step(new(Step))
-		}
-	} else if c.err == nil && c.decoding && steps > 0 {
+	if c.err == nil && c.decoding && steps > 0 {
 		m.Steps = make([]Step, steps)
 	}
 	for i := range m.Steps {
@@ -222,11 +218,7 @@ func (c *cursor) list(tag uint8, texts *[]string, maxCount uint64, maxLen int) {
 
 	byteField(c, &tag)
 	numberField(c, &count, maxCount)
-	if c.skims {
-		for i := 0; i < count && c.err == nil; i++ {
-			textField(c, new(string), maxLen)
-		}
-	} else if c.err == nil && c.decoding && count > 0 {
+	if c.err == nil && c.decoding && count > 0 {
 		*texts = make([]string, count)
 	}
 	for i := range *texts {
@@ -284,9 +276,14 @@ func (c *cursor) source(m *Envelope) {
 
 	byteField(c, &tag)
 	byteField(c, &flags)
+	m.setSourceFlags(flags)
+	textField(c, &m.Stamp, delivery.MaxStamp)
+}
+
+// setSourceFlags sets the fields that the byte after sourceTag stores.
+func (m *Envelope) setSourceFlags(flags uint8) {
 	m.Repeats = flags&repeatsFlag != 0
 	m.Redone = flags&redoneFlag != 0
 	m.stranded = flags&strandedFlag != 0
 	m.once = flags&onceFlag != 0
-	textField(c, &m.Stamp, delivery.MaxStamp)
 }

@@ -64,21 +64,25 @@ func IsStranded(b []byte) bool {
 		return false
 	}
 
-	m, ok := skim(b)
+	var m Envelope
+	ok := m.skim(b)
 	return ok && m.stranded && string(ErrorOf(b)) != cancelledText
 }
 
 // MayNeedOperator is true for each message that has a [record.Concern], and false for most others.
 func MayNeedOperator(b []byte) bool {
-	m, ok := skim(b)
+	var m Envelope
+	ok := m.skim(b)
 	hasNote := m.journalFlags()&(flagLoose|flagOverruled|flagSetAside) != 0
 	hasFailed := m.State == Failed && (m.journal != nil || m.stranded)
 	return ok && (hasNote || hasFailed)
 }
 
-// DetailSize is like [Envelope.DetailSize] for a value. It returns 0 if that is no message.
+// DetailSize is like [Envelope.DetailSize] for a value. It returns 0 if that is no message. Every copy of the cache
+// calls it for each write.
 func DetailSize(b []byte) int {
-	if m, ok := skim(b); ok {
+	var m Envelope
+	if m.skim(b) {
 		return m.DetailSize()
 	}
 	return 0
@@ -87,7 +91,8 @@ func DetailSize(b []byte) int {
 // Outline returns the outline of the message in flight in a value. That has the stage, the numbers, the times and the
 // story, but no texts and no lists. The result has record.StageNew for any other value.
 func Outline(b []byte) record.Record {
-	m, ok := skim(b)
+	var m Envelope
+	ok := m.skim(b)
 	if !ok || m.State != InFlight {
 		return record.Record{}
 	}
@@ -104,17 +109,6 @@ func Outline(b []byte) record.Record {
 	return r
 }
 
-// skim is like Decode for a message, but leaves all strings and lists empty. ok is false for any other value.
-func skim(b []byte) (m Envelope, ok bool) {
-	if ID(b) == nil || FlowPayload(b) != nil {
-		return m, false
-	}
-
-	c := cursor{buf: b[stateOffset:], decoding: true, skims: true}
-	m.fields(&c)
-	return m, c.err == nil
-}
-
 // ErrorOf is like [ID] for the error of a message.
 func ErrorOf(b []byte) (text []byte) {
 	_, rest := cutID(b)
@@ -124,10 +118,14 @@ func ErrorOf(b []byte) (text []byte) {
 	return text
 }
 
+// hasHeader reports whether b begins like an envelope of the present version.
+func hasHeader(b []byte) bool {
+	return len(b) > stateOffset && [3]byte(b) == [3]byte{mark0, mark1, version}
+}
+
 // cutID returns the id of the message that is encoded in b, and the bytes after it. Both are nil if b is no message.
 func cutID(b []byte) (id, rest []byte) {
-	isMessage := len(b) >= 4 && b[0] == mark0 && b[1] == mark1
-	if !isMessage || b[2] != version {
+	if !hasHeader(b) {
 		return nil, nil
 	}
 	return cutText(b[4:], 3) // attempts, started and updated come first

@@ -32,10 +32,33 @@ func (r *reader) count() int {
 }
 
 func (r *reader) text() (text []byte) {
+	// Most texts are so short that their length has one byte.
+	if rest := r.rest; len(rest) > 0 && rest[0] < 0x80 && int(rest[0]) < len(rest) {
+		end := 1 + int(rest[0])
+		if end > 1 {
+			text = rest[1:end:end]
+		}
+		r.rest = rest[end:]
+		return text
+	}
+
 	if n := r.count(); n > 0 {
 		text, r.rest = r.rest[:n:n], r.rest[n:]
 	}
 	return text
+}
+
+// skipTexts steps over n texts.
+func (r *reader) skipTexts(n int) {
+	for range n {
+		r.text()
+	}
+}
+
+// signed reads a number with a sign, in the format of binary.AppendVarint.
+func (r *reader) signed() int64 {
+	n := r.number()
+	return int64(n>>1) ^ -int64(n&1)
 }
 
 // string reads a text as a string, which is empty if the reader only skims.

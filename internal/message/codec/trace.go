@@ -51,7 +51,7 @@ func (r *reader) bytes(n uint64) (b []byte) {
 		return nil
 	}
 
-	b, r.rest = r.rest[:n], r.rest[n:]
+	b, r.rest = r.rest[:n:n], r.rest[n:]
 	return b
 }
 
@@ -168,8 +168,7 @@ func (m *Envelope) Trace(effects []record.Effect) (trace record.Trace) {
 			t.ID = r.string()
 		}
 
-		gap := r.number()
-		t.Began = previousEnd + (int64(gap>>1) ^ -int64(gap&1))
+		t.Began = previousEnd + r.signed()
 		t.Took = int64(r.number())
 		if r.damaged {
 			break
