@@ -15,6 +15,9 @@ type Budget struct {
 	// entries.
 	Archive, Records, Others int64
 
+	// Details is the part of Others that the details of messages take within their share.
+	Details int64
+
 	// MapLimit is the memory limit of all replicated maps together, or 0 if the program has none. Maps is their
 	// present size, which Others includes.
 	MapLimit, Maps int64
@@ -38,13 +41,20 @@ const defaultLogBytes, defaultRecordBytes = 64 << 20, 64 << 20
 // Room returns how much memory the archive may take. That is the memory that other entries leave, but at least half of
 // what the archive and the records take together.
 func (b *Budget) Room() int64 {
-	room := max(b.Limit-b.Records-b.Others, min(b.Archive+b.Records, b.Limit)/2)
-	if b.MapLimit > 0 {
-		// The maps may grow to their limit at any time. So the archive takes only half of what they leave free, or half
-		// of the reserve for messages, which even full maps leave.
-		room = min(room, max(b.MapLimit-b.Maps, b.Reserve)/2)
+	spare := b.Limit - b.Records - b.Others
+	assured := min(b.Archive+b.Records, b.Limit) / 2
+	if b.MapLimit == 0 {
+		return max(spare, assured)
 	}
-	return room
+
+	// The maps may grow to their limit at any time. So the archive takes only half of what they leave free, or half of
+	// the reserve for messages, which even full maps leave.
+	most := max(b.MapLimit-b.Maps, b.Reserve) / 2
+
+	// When memory is short, the archive gives up as large a part of that for the details as the records do.
+	partForDetails := float64(b.Details) / float64(max(1, b.Archive+b.Records+b.Details))
+	assured = min(assured, most-int64(float64(most)*partForDetails))
+	return min(max(spare, assured), most)
 }
 
 // limitFor returns a value of Limit that leaves room bytes for the archive, beside the finished messages and all other
