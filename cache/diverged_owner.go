@@ -80,10 +80,14 @@ func (c *divergedAdopter) verdictOn(t *table, o *divergedEntry) *cachetypes.Verd
 	}
 
 	// The master lacks the key. Unless o is revived, only the archive can show that no progress is lost.
-	isRevived := o.inFlight && !c.wasCompleted(t, o) && !c.mayHaveCompleted(t, o)
+	if o.inFlight && !c.wasCompleted(t, o) && !c.mayHaveCompleted(t, o) {
+		ours.IsMissing = true
+		return owner.Compare(ours, theirs)
+	}
+
 	_, ours.Value = c.archivedSinceFork(o)
 	ours.IsArchived = true
-	if isRemembered, _ := c.wouldArchive(o); isRevived || !isRemembered || c.cfg.Format.isAwaited(o.key) {
+	if isRemembered, _ := c.wouldArchive(o); !isRemembered || c.cfg.Format.isAwaited(o.key) {
 		return nil
 	}
 	return owner.Compare(ours, theirs)
@@ -120,6 +124,16 @@ func (c *divergedAdopter) partOf(t *table, o *divergedEntry, key string) []byte 
 
 // applyVerdict carries out a verdict on o, and logs o. It stays listed if it is lost, or while its work goes on.
 func (c *divergedAdopter) applyVerdict(t *table, o *divergedEntry, v *cachetypes.Verdict) {
+	var growth int64
+	for _, w := range v.Writes {
+		if w.InFlight {
+			growth += t.growthBy(t.messageKey(w.Key), w.Value)
+		}
+	}
+	if !c.mayAdopt(growth) {
+		v = &cachetypes.Verdict{IsLost: true}
+	}
+
 	for _, w := range v.Writes {
 		c.writeForDiverged(t, t.messageKey(w.Key), w.Value, c.now(), w.InFlight)
 	}

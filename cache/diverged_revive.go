@@ -67,6 +67,20 @@ func (c *divergedAdopter) mayHaveCompleted(t *table, o *divergedEntry) bool {
 	return t.spec.MaxEntries > 0 && t.replicatedEntries >= uint64(t.spec.MaxEntries)
 }
 
+// lacksRoomToRevive reports whether reviveDiverged would put the key of o in flight, and take more memory than it may.
+// With a quorum there is no limit, because the former master has only been ahead by its last writes.
+func (c *divergedAdopter) lacksRoomToRevive(t *table, o *divergedEntry) bool {
+	key := t.keyOfDiverged(o)
+	current := t.peek(key)
+	isInFlightHere := current != nil && current.inFlight
+	if !c.settlesChangesOf(t) || isInFlightHere || c.mayAdopt(t.growthBy(key, o.value)) {
+		return false
+	}
+
+	merged, inFlight := c.mergedEntry(t, o)
+	return merged == nil || inFlight
+}
+
 // reviveDiverged stores a diverged entry in flight as a current entry, so that the work is not lost. If the key was
 // finished or removed later, it drops the diverged entry instead.
 //

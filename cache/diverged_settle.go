@@ -59,7 +59,8 @@ func (c *divergedAdopter) settleInFlight(t *table, o *divergedEntry) {
 	}
 
 	isMessage := t.encodesMessage(o.key, o.value)
-	if history := c.historyOf(t, o); history != keyChanged && !isMessage {
+	history := c.historyOf(t, o)
+	if history != keyChanged && !isMessage && c.mayAdopt(t.growthBy(o.key, o.value)) {
 		c.writeForDiverged(t, o.key, o.value, o.writtenAt, true)
 		o.appliedAsRecord = t.peek(o.key).recordNumber
 		o.isDoubtful = history == keyMayBeRemoved
@@ -186,7 +187,10 @@ func (c *divergedAdopter) hasApplied(o *divergedEntry, matches func(applied *div
 // hasRoomFor reports whether the limits of t allow the finished diverged entry o to become a current one.
 func (c *divergedAdopter) hasRoomFor(t *table, o *divergedEntry) bool {
 	isEvictable := !t.forbidsEviction() || o.wasInFlight || t.encodesMessage(o.key, o.value)
-	return o.isRemoval || isEvictable || c.whyEntryDoesNotFit(t, t.peek(o.key), o.key, len(o.value)) == ""
+	if o.isRemoval || isEvictable {
+		return true
+	}
+	return c.whyEntryDoesNotFit(t, t.peek(o.key), o.key, len(o.value)) == "" && c.mayAdopt(t.growthBy(o.key, o.value))
 }
 
 // applyDiverged makes a former master's removal, or its write of a finished entry, the current state of the key.

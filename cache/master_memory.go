@@ -81,6 +81,23 @@ func (c *master) divergedShare(all memoryTotals) int64 {
 	return max(0, min(limit/divergedShareDivisor, withoutMessageShare(limit)-all.userEntries-all.inFlight))
 }
 
+// mayAdopt reports whether a former master's changes may add so much to the memory that is never evicted. They get the
+// room that new work gets, so they cannot displace more of the finished messages than that can.
+func (c *master) mayAdopt(growth int64) bool {
+	all := c.local.totals()
+	limit := all.raisedLimit(c.sharedMemoryLimit) - c.sharedMemoryLimit/growthShareDivisor
+	return growth <= 0 || all.userEntries+all.inFlight+growth <= max(limit, c.userMemoryLimit())
+}
+
+// growthBy returns how much an entry that is never evicted adds to that memory, if it replaces the entry of its key.
+func (t *table) growthBy(key string, value []byte) int64 {
+	growth := entryMemory(len(key), len(value))
+	if old := t.peek(key); old != nil && (old.inFlight || !old.isMessage) {
+		growth -= old.memory()
+	}
+	return growth
+}
+
 // owesMemoryToDetails reports whether the finished messages of t have yet to give up their part of the details' share.
 // If their number limits them, they are smaller than the archive, which would otherwise pay for all of that share.
 func (c *master) owesMemoryToDetails(t *table, all memoryTotals) bool {

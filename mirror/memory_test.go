@@ -177,7 +177,7 @@ func TestEachKindHasItsShareOfAFullCache(t *testing.T) {
 		for _, key := range own[:len(own)/8] {
 			succeeds(t, a.mirror.named.Remove(t.Context(), key))
 		}
-		a.buyLabels(150, 10_000)
+		a.buyLabels("parcel-", 150, 10_000)
 		u = a.usage()
 		wantShare(t, "the user's entries and the results", u.own+u.inFlight, 1)
 		wantShare(t, "labels", u.details, 0)
@@ -199,17 +199,13 @@ func TestAdoptedMessagesLeaveTheDoneOnesTheirShare(t *testing.T) {
 			withTinyMaster(t, onDisk, func(t *testing.T, c *tinyCluster, a *tinyNode) {
 				b := c.start("b")
 				c.follow(a)
-				for i := range size.own {
-					time.Sleep(10 * time.Millisecond)
-					_, err := a.mirror.named.Write(t.Context(), fmt.Sprint("own/", i), make([]byte, 20_000), false)
-					succeeds(t, err)
-				}
+				a.putOwn("own/", size.own)
 				const orders = 200
 				a.deliverMany("o-", orders, 1, 20)
 				time.Sleep(time.Second)
 
 				c.fabric.Cut("a", "b")
-				for i := range c.elect(b).buyLabels(size.parcels, 50_000) {
+				for i := range c.elect(b).buyLabels("parcel-", size.parcels, 50_000) {
 					time.Sleep(10 * time.Millisecond)
 					_, err := b.session.Apply(&call.End{Delivery: i + 1, Outcome: call.Failed, Error: "no printer"})
 					succeeds(t, err)
@@ -253,15 +249,96 @@ func TestAdoptedMessagesLeaveTheDoneOnesTheirShare(t *testing.T) {
 	}
 }
 
-// buyLabels begins an effect in each of count deliveries, and then completes all with a result of the given size. It
-// returns the last delivery, whose result finds the least room.
-func (n *tinyNode) buyLabels(count, size int) (last uint64) {
+// Each side of a split stores entries of its own, and results of 50 kB. Together they do not fit.
+func TestWorkThatDoesNotFitAfterASplitLeavesTheDoneOrders(t *testing.T) {
+	const orders, parcels = 200, 50
+	for name, c := range map[string]struct {
+		ourEntries, theirEntries, ourParcels int
+		hasBegunTheirs                       bool
+	}{
+		"both sides are full":           {ourEntries: 190, theirEntries: 190, ourParcels: parcels},
+		"their results do not fit":      {ourEntries: 190},
+		"their entries do not fit":      {ourEntries: 60, theirEntries: 190, ourParcels: parcels},
+		"their versions would be ahead": {ourEntries: 190, hasBegunTheirs: true},
+	} {
+		var lost atomic.Int64
+		change := func(cfg *cache.Config) {
+			smallestCache(0)(cfg)
+			cfg.OnEvent = func(e cache.Event) {
+				if e.Type == cache.EventMaybeLost && cfg.Name == "a" {
+					lost.Store(int64(e.Count))
+				}
+			}
+		}
+		t.Run(name, func(t *testing.T) {
+			withTinyMaster(t, change, func(t *testing.T, cluster *tinyCluster, a *tinyNode) {
+				b := cluster.start("b")
+				cluster.follow(a)
+				a.deliverMany("o-", orders, 0, 20)
+				time.Sleep(time.Second)
+
+				cluster.fabric.Cut("a", "b")
+				cluster.elect(b).putOwn("b/", c.theirEntries)
+				b.buyLabels("theirs-", parcels, 50_000)
+				cluster.elect(a).putOwn("a/", c.ourEntries)
+				a.buyLabels("ours-", c.ourParcels, 50_000)
+				if c.hasBegunTheirs {
+					a.beginLabels("theirs-", parcels)
+				}
+				a.wantRuns(orderFor(0, "o-"), orders, 0)
+
+				theirs := map[string]int{} // the size of each entry that only the other side has
+				b.mirror.named.Walk("", func(e *cache.Entry) bool {
+					if !strings.HasPrefix(e.Key, "o-") {
+						theirs[e.Key] = len(e.Value)
+					}
+					return true
+				})
+
+				cluster.fabric.HealAll()
+				cluster.elect(a)
+				time.Sleep(20 * time.Second)
+
+				missing := 0
+				for key, size := range theirs {
+					if e, _ := a.mirror.named.PeekMessage(key); len(e.Value) <= size/2 {
+						missing++
+					}
+				}
+				if got := int(lost.Load()); got != missing || missing == 0 {
+					t.Errorf("the alarm counts %d of %d missing entries, want all, and at least one", got, missing)
+				}
+				if u := a.usage(); u.ids < orders || a.Status().Memory > smallestMemory {
+					t.Errorf("the master has %+v, want %d ids within the limit", u, orders)
+				}
+				a.wantRuns(orderFor(0, "o-"), orders, 0)
+			})
+		})
+	}
+}
+
+// putOwn writes count finished entries of 20 kB.
+func (n *tinyNode) putOwn(prefix string, count int) {
+	for i := range count {
+		time.Sleep(10 * time.Millisecond)
+		_, err := n.mirror.named.Write(n.t.Context(), fmt.Sprint(prefix, i), make([]byte, 20_000), false)
+		succeeds(n.t, err)
+	}
+}
+
+// beginLabels begins an effect in each of count deliveries, whose ids are the prefix and a number from 1 on.
+func (n *tinyNode) beginLabels(prefix string, count int) {
 	for i := range uint64(count) {
-		begin := orderFor(0, fmt.Sprint("parcel-", i+1))
+		begin := orderFor(0, fmt.Sprint(prefix, i+1))
 		begin.Delivery = i + 1
 		n.deliver(begin, &call.Effect{Delivery: i + 1, Name: "label"})
 	}
+}
 
+// buyLabels begins an effect in each of count deliveries, and then completes all with a result of the given size. It
+// returns the last delivery, whose result finds the least room.
+func (n *tinyNode) buyLabels(prefix string, count, size int) (last uint64) {
+	n.beginLabels(prefix, count)
 	for i := range uint64(count) {
 		time.Sleep(10 * time.Millisecond)
 		result := bytes.Repeat([]byte("1"), size)
@@ -293,7 +370,7 @@ func TestEffectWhoseResultDoesNotFitIsNotRepeated(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withTinyMaster(t, smallestCache(0), func(t *testing.T, _ *tinyCluster, a *tinyNode) {
-				last := a.buyLabels(parcels, 50_000)
+				last := a.buyLabels("parcel-", parcels, 50_000)
 				id := fmt.Sprint("parcel-", last)
 				if _, err := a.session.Apply(new(orderFor(0, "new"))); err == nil {
 					if _, err = a.session.Apply(&call.Effect{Name: "label"}); !errors.Is(err, cache.ErrFull) {
@@ -334,12 +411,23 @@ func (n *tinyNode) fillArchive(count int) {
 }
 
 func TestLabelsCostATwentiethOfTheIDsAndOfTheResponses(t *testing.T) {
-	for name, c := range map[string]struct{ messages, response, oldIDs int }{
+	for name, c := range map[string]struct {
+		messages, response, oldIDs int
+		maps                       *cache.Maps
+	}{
 		"the number of messages is the limit": {messages: 5000, response: 100, oldIDs: 240_000},
 		"memory is the limit":                 {response: 1000, oldIDs: 160_000},
+		"maps limit the archive":              {response: 1000, oldIDs: 160_000, maps: &cache.Maps{Reserve: true}},
 	} {
+		change := func(cfg *cache.Config) {
+			smallestCache(c.messages)(cfg)
+			if c.maps != nil {
+				cfg.Maps = c.maps
+				cfg.Caches[0].MessagesOnly = false
+			}
+		}
 		t.Run(name, func(t *testing.T) {
-			withTinyMaster(t, smallestCache(c.messages), func(t *testing.T, _ *tinyCluster, a *tinyNode) {
+			withTinyMaster(t, change, func(t *testing.T, _ *tinyCluster, a *tinyNode) {
 				a.fillArchive(c.oldIDs)
 				a.deliverMany("plain-", 6000, 0, c.response)
 				plain := a.usage()

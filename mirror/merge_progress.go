@@ -28,7 +28,7 @@ func (messageOwner) Compare(ours, theirs cachetypes.Side) *cachetypes.Verdict {
 	own, ownErr := Unmarshal(ours.Value)
 	other, err := Unmarshal(theirs.Value)
 	isUnreadable := err != nil || (ownErr != nil && !ours.IsArchived)
-	if isUnreadable || other.PartOf != "" {
+	if ours.IsMissing || isUnreadable || other.PartOf != "" {
 		return nil
 	}
 

@@ -18,6 +18,8 @@ type Side struct {
 
 	// These fields describe the master's side since the fork. With IsArchived, Value is only the archived outcome.
 	IsUnchanged, WasRemoved, IsArchived bool
+	// IsMissing says that the master has no version, and revives the other one unless there is a verdict.
+	IsMissing bool
 }
 
 // Verdict is the result of [Owner.Compare].

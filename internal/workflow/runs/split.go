@@ -25,9 +25,9 @@ type version struct {
 	events []Event
 }
 
-// readVersion returns nil unless a side has the run with its whole journal.
-func readVersion(side cachetypes.Side) *version {
-	s := store{get: func(key string) (codec.Envelope, bool) {
+// storeOf returns a store that reads one side. The run has the empty key in it.
+func storeOf(side cachetypes.Side) store {
+	return store{get: func(key string) (codec.Envelope, bool) {
 		value := side.Value
 		if key != "" {
 			value = side.Part(key)
@@ -35,7 +35,11 @@ func readVersion(side cachetypes.Side) *version {
 		envelope, err := codec.Decode(bytes.Clone(value))
 		return envelope, err == nil
 	}}
+}
 
+// readVersion returns nil unless a side has the run with its whole journal.
+func readVersion(side cachetypes.Side) *version {
+	s := storeOf(side)
 	rec, _ := s.load("")
 	if rec == nil {
 		return nil
@@ -139,10 +143,28 @@ func (runOwner) Compare(ours, theirs cachetypes.Side) *cachetypes.Verdict {
 		return nil
 	}
 
+	// The master has revived the pages of such a run before, unless they did not fit.
+	if ours.IsMissing {
+		if readVersion(cachetypes.Side{Value: theirs.Value, Part: ours.Part}) == nil {
+			return &cachetypes.Verdict{IsLost: true}
+		}
+		return nil
+	}
+
 	own := readVersion(ours)
 	other := readVersion(theirs)
 	if other != nil && ours.IsArchived && len(other.progress()) == 0 {
 		return nil
+	}
+
+	// A master has died between the other side's pages and their record, so its own version can never go on. It is
+	// replaced, and counts as a loss because the two can no longer be compared.
+	if own == nil && other != nil {
+		if rec, _ := storeOf(ours).load(""); rec != nil && rec.pinned() {
+			verdict := other.replace(rec)
+			verdict.IsLost = true
+			return verdict
+		}
 	}
 	if own == nil || other == nil {
 		return &cachetypes.Verdict{IsLost: true}
@@ -164,15 +186,20 @@ func (runOwner) Compare(ours, theirs cachetypes.Side) *cachetypes.Verdict {
 		return &cachetypes.Verdict{IsLost: true}
 	}
 
-	// The run keeps its place in the master's lane, so it takes the turn from no other.
 	other.addDoubtsOf(own)
-	lacksTurn := other.OrderKey != "" && (own.Behind || !own.pinned())
-	other.Behind = len(other.WaitsFor) > 0 || lacksTurn
+	return other.replace(own.Record)
+}
+
+// replace returns the verdict that stores v instead of the master's record. The run keeps its place in the master's
+// lane, so it takes the turn from no other.
+func (v *version) replace(own *Record) *cachetypes.Verdict {
+	lacksTurn := v.OrderKey != "" && (own.Behind || !own.pinned())
+	v.Behind = len(v.WaitsFor) > 0 || lacksTurn
 	if own.pinned() {
-		other.Place = own.Place
+		v.Place = own.Place
 	}
-	other.Unsure = 0
-	return other.verdict()
+	v.Unsure = 0
+	return v.verdict()
 }
 
 // isContested reports whether a run may begin no attempt and no step, because another version of it has arrived.

@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/flow"
+	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
@@ -130,5 +132,48 @@ func TestFailedRunIsComparedWithTheOtherSidesPages(t *testing.T) {
 				p.wantLost(tt.lost...)
 			})
 		})
+	}
+}
+
+// pagedRun returns the entries of a run in flight whose only step has returned a result of the given size.
+func pagedRun(t *testing.T, resultSize int) cachetypes.Side {
+	entries := map[string][]byte{}
+	s := store{put: func(_ context.Context, key string, value []byte, _ bool) (cachetypes.Pos, error) {
+		entries[key] = bytes.Clone(value)
+		return cachetypes.Pos{}, nil
+	}}
+
+	rec := &Record{Header: Header{Format: format, State: flowapi.Running}}
+	rec.Message.ID = keyOf(named("1"))
+	rec.add(Event{Type: EventStarted})
+	rec.add(Event{Type: EventCompleted, Step: "fetch#1", Value: bytes.Repeat([]byte("1"), resultSize)})
+	if _, err := s.save(rec); err != nil || rec.Pages != 1 {
+		t.Fatalf("the run is saved with %d pages and the error %v, want one page", rec.Pages, err)
+	}
+	return cachetypes.Side{Value: entries[rec.Message.ID], Part: func(key string) []byte { return entries[key] }}
+}
+
+// A master has died after it had logged the other side's page, and before it had logged their record.
+func TestInterruptedAdoptionOfARunIsCompleted(t *testing.T) {
+	theirs := pagedRun(t, 2*pageThreshold)
+	ours := pagedRun(t, pageThreshold)
+	ours.Part = theirs.Part
+
+	verdict := runOwner{}.Compare(ours, theirs)
+	if len(verdict.Writes) != 2 || !bytes.Equal(verdict.Writes[1].Value, theirs.Value) {
+		t.Errorf("the verdict has %d writes, want the other side's page and record", len(verdict.Writes))
+	}
+}
+
+func TestRunIsRevivedOnlyWithItsPages(t *testing.T) {
+	theirs := pagedRun(t, pageThreshold)
+	ours := cachetypes.Side{IsMissing: true, Part: theirs.Part}
+	if verdict := (runOwner{}).Compare(ours, theirs); verdict != nil {
+		t.Errorf("with its page the run gets the verdict %+v, want none", verdict)
+	}
+
+	ours.Part = func(string) []byte { return nil }
+	if verdict := (runOwner{}).Compare(ours, theirs); verdict == nil || !verdict.IsLost {
+		t.Errorf("without its page the run gets the verdict %+v, want it lost", verdict)
 	}
 }
