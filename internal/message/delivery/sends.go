@@ -115,6 +115,14 @@ func AwaitSends(ctx context.Context, fn func(ctx context.Context) error) error {
 	return result
 }
 
+// OutsideSends returns the context from which [AwaitSends] has derived ctx, or else ctx. Both end together.
+func OutsideSends(ctx context.Context) context.Context {
+	if s, ok := ctx.(*sender); ok {
+		return s.Context
+	}
+	return ctx
+}
+
 // listOpen returns the function's own open sends, and those that a handler around it has adopted since it began.
 func (s *sender) listOpen() (open []*Send) {
 	for owner := s; owner != nil; owner = senderOf(owner.Context) {
