@@ -21,6 +21,8 @@ type Session struct {
 	// batchMu guards batch, which further parallel calls may still join. It may be nil.
 	batchMu sync.Mutex
 	batch   *batch
+	// lastBatchSize is guarded by batchMu too. The next batch is likely to have as many calls.
+	lastBatchSize int
 
 	// The lock of the store guards the fields below.
 	open    map[uint64]*reservation // by the number of the delivery

@@ -16,7 +16,7 @@ type batch struct {
 func (s *Session) commitInBatch(p *Pending) (Answer, error) {
 	s.batchMu.Lock()
 	if s.batch == nil {
-		s.batch = &batch{committed: make(chan struct{})}
+		s.batch = &batch{calls: make([]Pending, 0, s.lastBatchSize), committed: make(chan struct{})}
 	}
 	b := s.batch
 	at := len(b.calls)
@@ -40,5 +40,6 @@ func (s *Session) closeBatch() {
 
 	s.batchMu.Lock()
 	defer s.batchMu.Unlock()
+	s.lastBatchSize = len(s.batch.calls)
 	s.batch = nil
 }
