@@ -255,3 +255,49 @@ func TestStepThatWasCutOffIsListedAsFailed(t *testing.T) {
 		t.Errorf("%d messages lack their times, want 2", p.TimesMissing)
 	}
 }
+
+// BenchmarkLists measures the lists among 100,000 orders with two effects, of which 50 have shipped slowly. The first
+// list after a start has to summarise all of them.
+func BenchmarkLists(b *testing.B) {
+	m := newMaster(b, keeping(1_000_000))
+	m.order("o", nil)
+	f, _ := m.get("o")
+	r := f.StoredRecord()
+	for n := range 100_000 {
+		r.Key = fmt.Sprint("o-", n)
+		r.Trace.Timings[1].Took = 30_000
+		if n%2000 == 0 {
+			r.Trace.Timings[1].Took = 20_000_000
+		}
+
+		f.SetRecord(&r, new([]byte))
+		f.Updated++
+		value, err := f.MarshalBinary()
+		m.must(err)
+		_, err = m.entries.Write(b.Context(), r.Key, value, false)
+		m.must(err)
+	}
+	m.both()
+
+	for name, q := range map[string]admin.MessageQuery{
+		"newest":  {Limit: 50},
+		"slowest": {Limit: 50, Step: "ship", SlowerThanUs: 5_000_000},
+	} {
+		list := func(b *testing.B) {
+			if got := len(m.List(b.Context(), q).Messages); got != 50 {
+				b.Fatalf("%d orders were listed, want 50", got)
+			}
+		}
+		b.Run("first/"+name, func(b *testing.B) {
+			for b.Loop() {
+				m.summaries.blocks = nil
+				list(b)
+			}
+		})
+		b.Run("later/"+name, func(b *testing.B) {
+			for b.Loop() {
+				list(b)
+			}
+		})
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math"
+	"runtime"
 	"slices"
 	"sync"
 
@@ -72,38 +73,57 @@ func (a *API) summariseWith(ctx context.Context, needsTimes bool) (cachetypes.Bl
 	blocks := a.entries.Blocks()
 	all := make([]summary, len(blocks.Versions))
 	copy(all, s.blocks)
-	var m kinds.Entry // The selectors make it escape, so all entries share it.
+	var stale []int
 	for i, version := range blocks.Versions {
 		isCurrent := version != 0 && version == all[i].version
 		isComplete := all[i].times != nil || !needsTimes
-		if (isCurrent && isComplete) || ctx.Err() != nil {
-			continue
+		if !isCurrent || !isComplete {
+			stale = append(stale, i)
 		}
+	}
 
-		all[i] = summary{version: version}
-		if needsTimes {
-			all[i].times = newTimeIndex()
-		}
-		blocks.WalkPlaces(i, nil, func(place byte, e *cache.Entry) {
-			if m.Read(e) {
-				a.addToSummary(&all[i], place, &m)
+	// The first request reads the whole cache, so it uses all processors.
+	var readers sync.WaitGroup
+	for part := range slices.Chunk(stale, max(leastBlocksForReader, len(stale)/runtime.GOMAXPROCS(0)+1)) {
+		readers.Go(func() {
+			for _, i := range part {
+				if ctx.Err() == nil {
+					all[i] = a.summariseBlock(blocks, i, needsTimes)
+				}
 			}
 		})
-		slices.Sort(all[i].labels)
 	}
+	readers.Wait()
 
 	s.blocks = all
 	return blocks, all
 }
 
-// addToSummary adds the message m, which has this place in the summary's block.
-func (a *API) addToSummary(s *summary, place byte, m *kinds.Entry) {
-	s.hasOrderKeys = s.hasOrderKeys || a.cfg.Runs.NeedsOrder(m)
-	s.add(a.traitsOf(m), m.Updated)
-	s.labels.add(place, m)
-	if s.times != nil {
-		s.times.add(place, m.Workflow, a.timesOf(m))
+// leastBlocksForReader keeps the few changes between two requests on one processor.
+const leastBlocksForReader = 32
+
+// summariseBlock reads the block with the index i.
+func (a *API) summariseBlock(blocks cachetypes.Blocks, i int, needsTimes bool) summary {
+	s := summary{version: blocks.Versions[i]}
+	if needsTimes {
+		s.times = newTimeIndex()
 	}
+
+	m := new(kinds.Entry) // The selectors make it escape, so all entries share it.
+	blocks.WalkPlaces(i, nil, func(place byte, e *cache.Entry) {
+		if !m.Read(e) {
+			return
+		}
+
+		s.hasOrderKeys = s.hasOrderKeys || a.cfg.Runs.NeedsOrder(m)
+		s.add(a.traitsOf(m), m.Updated)
+		s.labels.add(place, m)
+		if needsTimes {
+			s.times.add(place, m.Workflow, a.timesOf(m))
+		}
+	})
+	slices.Sort(s.labels)
+	return s
 }
 
 // add counts a message with these traits, which was last changed at the time updated.

@@ -2,7 +2,6 @@ package messages
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
@@ -15,10 +14,11 @@ func (reportedKind) ReadTimes(m *kinds.Entry, t *kinds.Times) {
 		return
 	}
 
-	r := m.Record()
-	timings := m.Trace(r.Effects).Timings
-	for _, s := range timings {
-		if s.Outcome != "" {
+	r := &t.Scratch
+	m.ReadRecord(r)
+	timings := r.Trace.Timings
+	for i := range timings {
+		if s := &timings[i]; s.Outcome != "" {
 			ended := (s.Began + s.Took) / 1000
 			t.Tries = append(t.Tries, kinds.Try{
 				Step: s.Name, EndedMs: ended, TookUs: s.Took, HasFailed: isFailure(s.Outcome),
@@ -37,8 +37,8 @@ func (reportedKind) ReadTimes(m *kinds.Entry, t *kinds.Times) {
 		return
 	}
 
-	story := codec.StoryOf(&r)
-	if len(story.Attempts) > 0 && endsWithLastChange(&r) {
+	story := codec.StoryOf(r)
+	if len(story.Attempts) > 0 && endsWithLastChange(r) {
 		story.Last().Ended = changed
 	}
 	t.Lacks.Attempts = len(story.Attempts) < int(m.Attempts)
@@ -69,11 +69,11 @@ func endsWithLastChange(r *record.Record) bool {
 // reported all of them at the end.
 func tryOfAttempt(a *record.Attempt, timings []record.Timing) kinds.Try {
 	took := max(1, (a.Ended-a.Began)*1000)
-	if i := slices.IndexFunc(timings, func(s record.Timing) bool { return s.Attempt == a.Number }); i >= 0 {
-		for _, s := range timings[i:] {
-			if s.Attempt == a.Number {
-				took = max(took, s.Began+s.Took-timings[i].Began)
-			}
+	var first *record.Timing
+	for i := range timings {
+		if s := &timings[i]; s.Attempt == a.Number {
+			first = cmp.Or(first, s)
+			took = max(took, s.Began+s.Took-first.Began)
 		}
 	}
 	return kinds.Try{EndedMs: a.Ended, TookUs: took, HasFailed: a.Error != ""}

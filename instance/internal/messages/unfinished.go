@@ -136,7 +136,8 @@ func (*API) mayBeUnfinished(m *kinds.Entry) bool {
 	hasFailed := !stage.IsInFlight() && stage != record.StageDone
 	mayKeepFailing := hasFailed && m.Attempts >= stuck.StallTries
 	mayStall := m.Cached.InFlight || mayKeepFailing
-	return mayStall || codec.IsDropped(m.Cached.Value) || m.HasLooseEnd()
+	isDropped := m.Error != "" && codec.IsDropped(m.Cached.Value)
+	return mayStall || isDropped || m.HasLooseEnd()
 }
 
 // troubles returns what is wrong with a message, the most severe first.

@@ -232,7 +232,10 @@ func appendOptional(b []byte, j *record.Journal) []byte {
 }
 
 // parseJournal decodes a journal. The results and the reply share the memory of the reader.
-func parseJournal(r reader) (j record.Journal, _ error) {
+func parseJournal(r reader) (record.Journal, error) { return parseJournalWith(r, nil) }
+
+// parseJournalWith is like parseJournal, but overwrites the memory of spare with the effects.
+func parseJournalWith(r reader, spare []record.Effect) (j record.Journal, _ error) {
 	flags := r.number()
 	j.Open = flags&flagOpen != 0
 	j.Resumed = flags&flagResumed != 0
@@ -259,7 +262,7 @@ func parseJournal(r reader) (j record.Journal, _ error) {
 
 	effects := r.count()
 	if !r.skims {
-		j.Effects = slices.Grow(j.Effects, min(effects, record.MaxEffects))
+		j.Effects = slices.Grow(spare[:0], min(effects, record.MaxEffects))
 	}
 	var previous string
 	for i := range effects {

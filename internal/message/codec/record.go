@@ -5,7 +5,18 @@ import "github.com/interlok-ha/interlok-ha/internal/message/record"
 // This file converts between an envelope and a record.
 
 // Record decodes the message in the envelope. The record of a run or a note has only its outer fields.
-func (m *Envelope) Record() record.Record {
+func (m *Envelope) Record() record.Record { return m.recordWith(nil) }
+
+// ReadRecord replaces r by the result of Record, and adds the times of the steps. It overwrites the lists of r, so that
+// a walk through all messages allocates little.
+func (m *Envelope) ReadRecord(r *record.Record) {
+	timings := r.Trace.Timings[:0]
+	*r = m.recordWith(r.Effects)
+	r.Trace.Timings = m.appendTimings(timings, r.Effects)
+}
+
+// recordWith is like Record, but overwrites the memory of spare with the effects.
+func (m *Envelope) recordWith(spare []record.Effect) record.Record {
 	r := record.New(m.Kind(), m.ID, m.Workflow, m.Stage())
 	r.ID = IDIn(m.ID, m.Workflow, m.Stamp)
 	r.Attempts = m.Attempts
@@ -20,7 +31,7 @@ func (m *Envelope) Record() record.Record {
 	r.Began = m.Started
 	r.EncodedStory = m.story
 
-	j, err := parseJournal(reader{rest: m.journal})
+	j, err := parseJournalWith(reader{rest: m.journal}, spare)
 	if err != nil {
 		m.readReport(&r)
 		return r

@@ -117,15 +117,14 @@ func (r *reader) label() (name, value []byte, isLabel bool) {
 	return name, value, !r.damaged
 }
 
-func (r *reader) labels() (all []record.Label) {
+// Labels returns the labels of the message.
+func (m *Envelope) Labels() (all []record.Label) {
+	r := reader{rest: m.trace}
 	for name, value, isLabel := r.label(); isLabel; name, value, isLabel = r.label() {
 		all = append(all, record.Label{Name: string(name), Value: string(value)})
 	}
 	return all
 }
-
-// Labels returns the labels of the message.
-func (m *Envelope) Labels() []record.Label { return (&reader{rest: m.trace}).labels() }
 
 // HasLabel reports whether the message has this label. It allocates nothing.
 func (m *Envelope) HasLabel(l record.Label) bool {
@@ -140,14 +139,20 @@ func (m *Envelope) HasLabel(l record.Label) bool {
 
 // Trace decodes the trace of the message, given the effects of its record. It stops at a damaged item, because a trace
 // must not keep its message from running.
-func (m *Envelope) Trace(effects []record.Effect) (trace record.Trace) {
+func (m *Envelope) Trace(effects []record.Effect) record.Trace {
+	return record.Trace{Labels: m.Labels(), LabelsDropped: m.labelsDropped, Timings: m.appendTimings(nil, effects)}
+}
+
+// appendTimings appends the times of the steps in the trace to an empty list.
+func (m *Envelope) appendTimings(all []record.Timing, effects []record.Effect) []record.Timing {
 	r := reader{rest: m.trace}
-	trace.Labels = r.labels()
-	trace.LabelsDropped = m.labelsDropped
+	for isLabel := true; isLabel; {
+		_, _, isLabel = r.label()
+	}
 
 	attempt := m.Attempts
 	previousEnd := m.Started * 1000
-	for len(r.rest) > 0 && len(trace.Timings) < record.MaxTimings {
+	for len(r.rest) > 0 && len(all) < record.MaxTimings {
 		h := r.traceHead()
 		t := record.Timing{Outcome: actOutcomes[h.detail], Attempt: attempt}
 		switch {
@@ -155,7 +160,7 @@ func (m *Envelope) Trace(effects []record.Effect) (trace record.Trace) {
 			attempt = m.Attempts - uint32(h.n)
 			continue
 		case h.form == formOther, h.form == formKnownName && h.n > uint64(len(effects)):
-			return trace
+			return all
 		case h.form == formKnownName && h.n == 0:
 			t.Name = m.Step
 		case h.form == formKnownName:
@@ -174,12 +179,9 @@ func (m *Envelope) Trace(effects []record.Effect) (trace record.Trace) {
 			break
 		}
 		previousEnd = t.Began + t.Took
-		if trace.Timings == nil {
-			trace.Timings = make([]record.Timing, 0, 4) // Most messages have few steps, and a list reads all of them.
-		}
-		trace.Timings = append(trace.Timings, t)
+		all = append(all, t)
 	}
-	return trace
+	return all
 }
 
 // TraceSize returns the number of bytes in the encoded trace.

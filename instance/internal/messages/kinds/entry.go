@@ -18,7 +18,7 @@ type Entry struct {
 	// Archived says that the message was evicted and comes from the archive. Cached then has only its key.
 	Archived bool
 
-	times    Times
+	times    *Times
 	hasTimes bool
 }
 
