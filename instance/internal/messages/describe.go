@@ -64,6 +64,9 @@ func (a *API) describe(m *kinds.Entry, master bool) admin.Message {
 	if strings.Contains(d.Error, d.StepError) {
 		d.StepError = ""
 	}
+	if d.Phase == admin.PhaseWorking { // The record says all about a run, if the copy has caught up with the master.
+		d.MaybeRunning = !a.cfg.Leads() && a.confirmedRunning() == nil
+	}
 	if !a.mayBeUnfinished(m) {
 		return d
 	}
@@ -102,6 +105,9 @@ func (a *API) Show(ctx context.Context, of admin.MessageRef, brief bool) (d admi
 	a.dateInterruptions(ctx, &d)
 	if d.Run {
 		d.Findings = stuck.AdviseRun(&d.Message, a.cfg.Target)
+	}
+	if d.Run && d.MaybeRunning {
+		d.Now = stuck.MaybeRunningText
 	}
 
 	surround := func(before, after string) {

@@ -87,15 +87,20 @@ func (a *API) fetchRunning(ctx context.Context) *runningMessages {
 	}
 }
 
+// confirmedRunning returns the last answer of the present master, or nil.
+func (a *API) confirmedRunning() *runningMessages {
+	if running := a.running.Load(); running != nil && running.Epoch == a.cfg.Cache.Pos().Epoch {
+		return running
+	}
+	return nil
+}
+
 // runsOnMaster reports to a slave whether the master is processing a message in flight. isOpen says that the copy lacks
 // the end of the last attempt. Unless the master has confirmed the result, true means only that the attempt may go on.
 func (a *API) runsOnMaster(m *kinds.Entry, isOpen bool) (runs, isConfirmed bool) {
-	epoch := a.cfg.Cache.Pos().Epoch
-	running := a.running.Load()
-	isConfirmed = running != nil && running.Epoch == epoch
-
-	if !isConfirmed || m.Cached.N > running.N { // A write after the master's answer is the later news.
-		return isOpen && m.Epoch >= epoch, isConfirmed
+	running := a.confirmedRunning()
+	if running == nil || m.Cached.N > running.N { // A write after the master's answer is the later news.
+		return isOpen && m.Epoch >= a.cfg.Cache.Pos().Epoch, running != nil
 	}
 
 	_, runs = slices.BinarySearch(running.Keys, hashOfKey(m.ID))

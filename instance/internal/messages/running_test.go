@@ -77,3 +77,25 @@ func TestSlaveDistrustsAnAnswerThatItsCopyHasNotReached(t *testing.T) {
 		t.Errorf("the slave shows %+v, although the attempt may have succeeded", d)
 	}
 }
+
+func TestSlaveThatCannotAskShowsARunAsPossiblyRunning(t *testing.T) {
+	m := newMaster(t)
+	tasks := m.work()
+	m.start("w", "r")
+	<-tasks
+	m.both()
+	show := func() admin.MessageDetail {
+		d, err := m.slave.Show(t.Context(), admin.MessageRef{Workflow: "w", ID: "r"}, true)
+		m.must(err)
+		return d
+	}
+
+	if got, want := show(), m.show("r", true); got.MaybeRunning || got.Now != want.Now {
+		t.Errorf("the slave says %q, and the master %q", got.Now, want.Now)
+	}
+
+	m.slave.cfg.AskMaster = func(context.Context) ([]byte, error) { return nil, io.EOF }
+	if got := show(); !got.MaybeRunning || got.Now != stuck.MaybeRunningText {
+		t.Errorf("without the master, the slave says %q, want that the run is possibly running", got.Now)
+	}
+}
