@@ -128,9 +128,8 @@ type tally struct {
 	durations *hdr.Histogram
 }
 
-// count adds a run of the message with this id. Its duration is unknown unless took is above 0.
-func (t *tally) count(id string, took time.Duration) {
-	t.runs++
+// addTime adds a duration of the message with this id. It is unknown unless it is above 0.
+func (t *tally) addTime(id string, took time.Duration) {
 	if took <= 0 {
 		return
 	}
@@ -152,12 +151,16 @@ func (c *counter) Count(run meter.Run) {
 	defer c.mu.Unlock()
 	r := c.rows.of(run.Name)
 
-	r.recent.count(run.ID, run.Took)
-	r.lifetime.runs++
-	if run.HasFailed {
-		r.recent.failures++
-		r.lifetime.failures++
+	if !run.IsCounted {
+		one := totals{runs: 1}
+		if run.HasFailed {
+			one.failures = 1
+		}
+		r.recent.add(one)
+		r.lifetime.add(one)
 	}
+
+	r.recent.addTime(run.ID, run.Took)
 	if run.Took > 0 {
 		bucket, _ := slices.BinarySearch(meter.Buckets[:], run.Took)
 		r.buckets[bucket]++
@@ -165,10 +168,12 @@ func (c *counter) Count(run meter.Run) {
 	}
 
 	if run.NoStep > 0 {
-		r.noStep.count(run.ID, run.NoStep)
+		r.noStep.runs++
+		r.noStep.addTime(run.ID, run.NoStep)
 	}
 	if run.Waited > 0 {
-		r.waiting.count(run.ID, run.Waited)
+		r.waiting.runs++
+		r.waiting.addTime(run.ID, run.Waited)
 	}
 }
 

@@ -86,7 +86,7 @@ type failureCounter struct {
 }
 
 func (c failureCounter) Count(run meter.Run) {
-	if run.HasFailed {
+	if run.HasFailed && !run.IsCounted {
 		c.failures[cmp.Or(run.Step, run.Workflow)]++
 	}
 }
@@ -106,6 +106,25 @@ func TestAttemptCountsAsFailedWhenItExpires(t *testing.T) {
 			if !maps.Equal(counter.failures, want) {
 				t.Errorf("after a further %v, the failures are %v, want %v", silence, counter.failures, want)
 			}
+		}
+	})
+}
+
+func TestAttemptThatGoesOnAfterItsExpiryCountsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		counter := failureCounter{failures: map[string]int{}}
+		w := worker{newRig(t), "first"}
+		w.cfg.Ledger.SetCounter(counter)
+		w.wants(w.begin(), "run")
+		w.wants(w.effect(1, "charge"), permits("charge"))
+		staySilent(admin.MaxSilence)
+
+		w.wants(w.endEffect(1, "completed", "1"), "completed")
+		w.wants(w.effect(2, "ship"), permits("ship"))
+		staySilent(admin.MaxSilence)
+
+		if want := map[string]int{"orders": 1, "charge": 1, "ship": 1}; !maps.Equal(counter.failures, want) {
+			t.Errorf("the failures are %v, want %v", counter.failures, want)
 		}
 	})
 }

@@ -28,7 +28,7 @@ func (s *Session) Suspend(number uint64, why string) {
 	r.KeepsAge = false
 	r.Began = l.store.Peek(r.Key).Began
 
-	// The failure counts now, because the metrics must show a dead program. A revived delivery counts again at its end.
+	// The failure counts now, because the metrics must show a dead program. A revived delivery adds only its times.
 	l.countAttempt(r, notTimed)
 	delete(l.reservations, r.Key)
 }

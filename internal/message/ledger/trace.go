@@ -26,16 +26,19 @@ type timedStep struct {
 	beginCall uint32
 	// inStepsBefore is for how long other steps of the attempt had run when it began.
 	inStepsBefore time.Duration
+	isCounted     bool // See [meter.Run].
 }
 
 // run describes the step for the profile.
 func (s *timedStep) run(r *reservation, took time.Duration, hasFailed bool) meter.Run {
-	return meter.Run{Name: meter.OfStep(r.Workflow, s.name, s.kind), ID: r.ID, Took: took, HasFailed: hasFailed}
+	name := meter.OfStep(r.Workflow, s.name, s.kind)
+	return meter.Run{Name: name, ID: r.ID, Took: took, HasFailed: hasFailed, IsCounted: s.isCounted}
 }
 
 // run describes the attempt for the profile.
 func (r *reservation) run(took time.Duration, hasFailed bool) meter.Run {
 	run := meter.Run{Name: meter.OfWorkflow(r.Workflow), ID: r.ID, Took: took, HasFailed: hasFailed}
+	run.IsCounted = r.isCounted
 	run.SetRemainder(r.inStepsSoFar())
 	return run
 }
@@ -95,10 +98,12 @@ func countedTime(took time.Duration) time.Duration {
 
 // countAttempt counts an attempt that ends. The steps that are still in progress count as failed.
 func (l *Ledger) countAttempt(r *reservation, took time.Duration) {
-	for _, s := range r.timed {
-		l.counter.Count(s.run(r, 0, true))
+	for i := range r.timed {
+		l.counter.Count(r.timed[i].run(r, 0, true))
+		r.timed[i].isCounted = true
 	}
 	l.counter.Count(r.run(countedTime(took), r.Stage() != record.StageDone))
+	r.isCounted = true
 }
 
 // beginTiming notes the start of a step or an effect. If the trace is full, only an earlier attempt makes room.
@@ -111,7 +116,7 @@ func (r *reservation) beginTiming(key stepKey, name, kind string) {
 
 	r.timedCalls++
 	now := time.Now()
-	r.timed = append(r.timed, timedStep{key, name, kind, now, r.timedCalls, inStepsBefore})
+	r.timed = append(r.timed, timedStep{key, name, kind, now, r.timedCalls, inStepsBefore, false})
 
 	all := r.Trace.Timings
 	switch {

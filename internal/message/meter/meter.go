@@ -28,6 +28,8 @@ type Run struct {
 	ID        string
 	Took      time.Duration
 	HasFailed bool
+	// IsCounted says that the run has counted as failed when it seemed to be dead. Only its durations are new.
+	IsCounted bool
 
 	// NoStep and Waited are the parts of a workflow's time that belong to no step. Waited has the sleeps and waits of
 	// a durable run, and NoStep the rest.
