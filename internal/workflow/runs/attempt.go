@@ -121,14 +121,13 @@ func (t *term) beginAttempt(r *run, w *worker) *attempt {
 	m.Instance = t.cfg.Instance
 	m.Epoch = t.cfg.Cache.Pos().Epoch
 	m.Started = a.began.UnixMilli()
+	if r.span.ctx == nil {
+		r.span = t.spans.beginRun(r.queue.name, r.key, events)
+	}
 	t.record(r, Event{Type: EventAttempt, Instance: t.cfg.Instance})
 
 	if warn := t.cfg.NotRehearsed; warn != nil {
 		warn(r.queue.name, "it is a durable workflow, and a rehearsal covers only handlers of messages")
-	}
-
-	if r.span.ctx == nil {
-		r.span = t.spans.beginRun(r.queue.name, r.key, events)
 	}
 
 	task := a.replay(events)

@@ -5,9 +5,10 @@ import "time"
 // spentTime says how a run has spent its time. It follows from the events of the journal alone, so that a new master
 // arrives at the same figures. Its points in time are microseconds since 1970.
 type spentTime struct {
-	// inSteps is for how long at least one step ran, and lastStepEnd is when the last one has ended.
-	inSteps     time.Duration
-	lastStepEnd int64
+	// inSteps is for how long at least one step ran or may have run, and lastStepEnd is when the last one has ended.
+	inSteps      time.Duration
+	lastStepEnd  int64
+	attemptBegan int64
 
 	// waited is the time of the sleeps and waits that have ended. The open ones count from waitsSince, which is when
 	// the last step has ended, or the last wait has begun or ended.
@@ -22,6 +23,12 @@ func (s *spentTime) add(e *Event, at int64) {
 	case e.Type == EventRetried: // The time of a retried run begins anew.
 		*s = spentTime{}
 		return
+	case e.Type == EventAttempt:
+		s.attemptBegan = at
+		return
+	case e.Type == EventInterrupted && s.openWaits == 0: // A step may have run, although its start was not stored.
+		s.inSteps += microsOrZero(at - max(s.attemptBegan, s.waitsSince))
+		s.lastStepEnd = at
 	case e.TookUs > 0: // Parallel steps count once.
 		s.inSteps += microsOrZero(min(e.TookUs, at-s.lastStepEnd))
 		s.lastStepEnd = at

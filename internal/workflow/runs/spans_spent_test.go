@@ -38,6 +38,17 @@ func TestTimeOfARunIsDividedByItsJournal(t *testing.T) {
 			events: []Event{at(EventSleep, 10), at(EventSleep, 10), at(EventCompleted, 20)},
 			noStep: 10 * time.Second, waited: 90 * time.Second,
 		},
+		"a master that was killed": {
+			events: []Event{
+				step(EventCompleted, 1, 3), at(EventInterrupted, 80), at(EventAttempt, 80),
+				step(EventCompleted, 81, 100),
+			},
+			noStep: 2 * time.Second,
+		},
+		"an interruption after a pause": {
+			events: []Event{step(EventError, 0, 10), at(EventAttempt, 60), at(EventInterrupted, 100)},
+			noStep: 50 * time.Second,
+		},
 		"a retry after the end": {
 			events: []Event{at(EventSleep, 10), at(EventRetried, 50), at(EventAttempt, 60)},
 			noStep: 40 * time.Second,
