@@ -1,6 +1,7 @@
 // Command library is a service that contains its instance, so nothing else has to run beside it. The master reads the
 // ids of orders from stdin, one per line. It charges each order once, and ships it. An order whose id ends with
-// "sold-out" is refunded. A new master finishes the orders that its predecessor has left.
+// "sold-out" is refunded. A new master finishes the orders that its predecessor has left. Resume passes the handler
+// only the id, which is the whole order here. An order with more content needs a store from which the handler loads it.
 //
 // The arguments are settings. Start each instance with its own name, and stop it with Ctrl-C:
 //

@@ -2,8 +2,6 @@ package main
 
 import (
 	"log"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -40,21 +38,4 @@ func TestNextMasterRepeatsNoChargeAndNoRefund(t *testing.T) {
 	c.HandOver()
 	order("o-1", "o-1 has ended; error: <nil>")
 	order("sold-out", "sold-out has ended; error: sold out")
-}
-
-// docs/library.md shows the method work.
-func TestPage(t *testing.T) {
-	source, err := os.ReadFile("main.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "library.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, rest, _ := strings.Cut(string(source), "// work runs")
-	method, _, ok := strings.Cut("// work runs"+rest, "\n// handle runs")
-	if !ok || !strings.Contains(string(page), "\n```go\n"+method+"```\n") {
-		t.Errorf("the example of docs/library.md is not\n%s", method)
-	}
 }

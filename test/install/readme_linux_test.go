@@ -31,18 +31,22 @@ func TestReadmeWithoutAClone(t *testing.T) {
 	commit := command(t, "", "git", "rev-parse", "HEAD") // "latest" would be the tag of the last release
 	command(t, dir, "go", "install", module+"/cmd/interlok-ha@"+commit)
 
-	write(t, filepath.Join(dir, "main.go"), read(t, "../../examples/delivered/main.go"), 0o600)
-	command(t, dir, "go", "mod", "init", "example.com/delivered")
+	write(t, filepath.Join(dir, "main.go"), read(t, "../../examples/shop/main.go"), 0o600)
+	command(t, dir, "go", "mod", "init", "example.com/shop")
 	command(t, dir, "go", "get", module+"@"+commit)
 	command(t, dir, "go", "build", ".")
 
 	t.Run("handler", func(t *testing.T) {
-		dev, log := exec.Command("./interlok-ha", "dev", "--", "./delivered"), filepath.Join(dir, "dev.log")
+		address := system.FreeAddr(t)
+		dev := exec.Command("./interlok-ha", "dev", "--", "./shop", address)
 		dev.Dir = dir
-		startLogged(t, dev, log)
-		lab.Wait(t, "the order is done", time.Minute, func() bool {
-			return strings.Contains(read(t, log), "o-17 has ended; error: <nil>")
-		})
+		startLogged(t, dev, filepath.Join(dir, "dev.log"))
+
+		order := find(t, read(t, "../../README.md"), `(?s)order\(\) {\n(.*?)}`)
+		receipt := command(t, dir, "sh", "-c", strings.Replace(order, "127.0.0.1:8080", address, 1))
+		if !strings.HasPrefix(receipt, "receipt-") {
+			t.Errorf("the order got %q, want a receipt", receipt)
+		}
 	})
 	example(t, dir)
 }

@@ -54,7 +54,7 @@ func installGuide(t *testing.T) (project string) {
 	install := strings.ReplaceAll(commands[0], "$HOME", home) + commands[3]
 	lab.Do(t, project, "env", "npm_config_audit=false", "npm_config_prefer_offline=true", "sh", "-ec", install)
 
-	for i, name := range []string{"partner.js", "shop.js", "fulfil.js", "worker.js", "fulfil.test.js"} {
+	for i, name := range []string{"partner.js", "fulfil.js", "shop.js", "worker.js", "fulfil.test.js"} {
 		must(t, os.WriteFile(filepath.Join(project, name), []byte(guideBlocks(t, "js")[i]), 0o600))
 	}
 	return project

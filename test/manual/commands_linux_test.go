@@ -44,6 +44,16 @@ func TestCommands(t *testing.T) {
 	sh.follow("tutorial.md", "Place an order", "Kill the master", "Inspect the cache", "Clean up")
 }
 
+// TestCommandsOfCommand moves a program between the two instances of the guide's trial.
+func TestCommandsOfCommand(t *testing.T) {
+	system.Test(t)
+	t.Parallel()
+	runtime.LockOSThread() // the shell dies with the thread that started it
+	defer runtime.UnlockOSThread()
+
+	newShell(t).follow("command.md", "Try it")
+}
+
 // If the first instance exits, the tutorial's loop ends and prints the log.
 func TestTutorialShowsWhyAStartFails(t *testing.T) {
 	const standIns = `sleep() { wait; }

@@ -24,8 +24,8 @@ func goCodeUnder(t *testing.T, heading string) string {
 	return found[1]
 }
 
-// TestCommandsOfHooks builds the guide's server in a module of its own, and repeats an order after a kill. Then it
-// places an order that is refunded.
+// TestCommandsOfHooks builds the guide's server in a module of its own, and places two orders, of which one is
+// refunded. Then it repeats a third order after a switchover.
 func TestCommandsOfHooks(t *testing.T) {
 	system.Test(t)
 	t.Parallel()
@@ -40,19 +40,19 @@ func TestCommandsOfHooks(t *testing.T) {
 	// In a workspace, Go can use the packages that it has already compiled for this clone.
 	sh.must(fmt.Sprintf("go mod init example.com/shop && go work init . %q && go build -o shop .", Root(t)))
 
-	const start = `interlok-ha dev -- sh -c 'echo $$ >shop.pid; exec ./shop' >>dev.log 2>&1 &`
 	commands := blocks(t, "hooks.md", "Run it")
-	sh.must(start)
+	sh.must("interlok-ha dev -- ./shop >dev.log 2>&1 &")
 	sh.must(strings.ReplaceAll(commands[1].text, "127.0.0.1:8080", sh.address))
 	sh.console(commands[2].text)
-
-	sh.must("kill -9 $(cat shop.pid); wait; " + start)
-	defer sh.run("kill $!; wait")
-	sh.console(commands[3].text)
 
 	sh.console("$ order o-18 anvil\nthe carrier takes no anvils\nstatus 400")
 	sh.console("$ grep -oE '(charging|shipping|refunding) [a-z]+' dev.log\n" +
 		"charging kettle\nshipping kettle\ncharging anvil\nrefunding receipt")
+
+	sh.must("kill $!; wait")
+	sh.must(commands[3].text)
+	sh.console(commands[4].text)
+	sh.console("$ grep -oE '(charging|shipping) [a-z]+' shop.log\ncharging kettle\nshipping kettle")
 }
 
 // runTestOfTheGuide runs the guide's test with the given handler, and returns its output.

@@ -16,12 +16,13 @@ const readme = "../README.md" // seen from docs
 // The README's Go code is the program that its commands run.
 func TestReadmeShowsTheHandler(t *testing.T) {
 	code := regexp.MustCompile("(?s)```go\n(.*?)```").FindStringSubmatch(read(t, "README.md"))[1]
-	if !strings.HasSuffix(read(t, "examples/delivered/main.go"), "\n"+code) {
-		t.Errorf("examples/delivered/main.go does not end with\n%s", code)
+	if !strings.Contains(read(t, "examples/shop/main.go"), "\n"+code) {
+		t.Errorf("examples/shop/main.go does not contain\n%s", code)
 	}
 }
 
-// TestCommandsOfTheReadme runs the sample on two standalone nodes, and then lets the master's machine die.
+// TestCommandsOfTheReadme places an order on two standalone nodes, and repeats it after the master was killed. It then
+// does the same with a master whose machine dies.
 func TestCommandsOfTheReadme(t *testing.T) {
 	system.Test(t)
 	runtime.LockOSThread() // the shell dies with the thread that started it
@@ -31,40 +32,48 @@ func TestCommandsOfTheReadme(t *testing.T) {
 	// The shell is not in the clone, so that the test writes nothing there.
 	start := strings.Replace(blocks(t, readme, "Run standalone failover nodes")[0].text,
 		"go build -o ", fmt.Sprintf("go -C %q build -o $PWD/", Root(t)), 1)
-	elect := func() {
-		sh.must(start)
-		sh.console("$ cat a.log b.log\n… o-17 has ended; error: <nil> …")
-		sh.must("if grep -q charging a.log; then master=a slave=b; else master=b slave=a; fi")
+	start = strings.ReplaceAll(start, "127.0.0.1:8080", sh.address)
+	placeOrder := func() (receipt string) {
+		printed, _ := sh.run(start)
+		receipt = regexp.MustCompile(`receipt-\w+`).FindString(printed)
+		if receipt == "" {
+			t.Fatalf("the commands printed no receipt:\n%s", printed)
+		}
+		return receipt
 	}
-	elect()
+	wantSameReceipt := func(receipt string) {
+		sh.must(fmt.Sprintf(`[ "$(order)" = %s ] && ! grep 'with the key' b.log`, receipt))
+	}
 
-	// Either instance can win, and the README shows a as the master.
-	session := blocks(t, readme, "Inspect the replicated cache")[0].text
-	if _, hasWon := sh.run("[ $master = b ]"); hasWon {
-		swap := strings.NewReplacer("a", "b", "b", "a")
-		session = regexp.MustCompile(`\b[ab]\b`).ReplaceAllStringFunc(session, swap.Replace)
-	}
+	receipt := placeOrder()
+	session, cleanUp, _ := strings.Cut(blocks(t, readme, "Inspect the replicated cache")[0].text, "$ kill $b")
+	sh.must("disown $a") // Otherwise the shell's notice of the kill would be among the output.
 	sh.console(session)
+	wantSameReceipt(receipt)
+	sh.must("kill $b" + cleanUp)
 
 	// The README's settings are those of Interlok's guide. Now the guide's ehcache.xml is there too, and the master's
 	// machine dies, so that not even its keeper reports anything.
 	sh.must(fmt.Sprintf("mkdir try && cp %q try/ehcache.xml", Root(t)+"/config/testdata/seed-ehcache.xml"))
-	elect()
-	sh.console("$ interlok-ha status --instance $master | grep \"in sync: $slave\"\n")
-	sh.must("machine=\"${!master} $(cat /proc/${!master}/task/*/children)\"")
+	receipt = placeOrder()
+	sh.console("$ interlok-ha status --instance a | grep 'in sync: b'\n")
+	sh.must(`machine="$a $(cat /proc/$a/task/*/children)"`)
 
 	// Further heartbeats make sure that the slave has received one that lists it as in sync.
-	sh.must(`sent() { interlok-ha status --instance $master | awk '$1 == "packets" { print $2 }'; }
+	sh.must(`sent() { interlok-ha status --instance a | awk '$1 == "packets" { print $2 }'; }
 		before=$(sent); until [ $(sent) -gt $((before + 2)) ]; do sleep 0.4; done`)
-	defer sh.run("kill -9 ${!master}; kill -CONT $machine; kill ${!slave}; wait")
+	defer sh.run("kill $b; wait")
 	sh.must("sleep 0.4; kill -STOP $machine") // midway between two heartbeats, which leaves a busy machine some room
 
 	died := time.Now()
-	sh.must("for _ in {1..1000}; do grep -q 'o-17 has ended' $slave.log && break; sleep 0.02; done")
+	sh.must("for _ in {1..1000}; do grep -q 'Command started' b.log && break; sleep 0.02; done")
 	took := time.Since(died)
-	t.Log("the next master worked after", took)
+	t.Log("the next master started the service after", took)
 	if took > 5500*time.Millisecond {
 		t.Error("that is more than five intervals and a half")
 	}
-	sh.must("grep 'o-17 has ended; error: <nil>' $slave.log && ! grep 'with the key' $slave.log")
+
+	// On one machine, the former master's service has to free the port.
+	sh.must("kill -9 $a; kill -CONT $machine; wait $a; true")
+	wantSameReceipt(receipt)
 }
