@@ -30,9 +30,9 @@
 // # Delivering messages
 //
 // Acknowledge the message to its source if the error is nil or permanent, and otherwise have it delivered again. If
-// your source does not deliver again, run [Step.Resume] too. [Graceful] lets a delivery finish during a planned stop.
-// [Remember] changes the seven days for which a done message is recognised. [Each] splits a message into parts, such as
-// the rows of a file, and [Attempts] sets a message aside that keeps failing.
+// your source does not deliver again, but your database has the messages, run [Step.Resume] too. [Graceful] lets a
+// delivery finish during a planned stop. [Remember] changes the seven days for which a done message is recognised.
+// [Each] splits a message into parts, such as a file's rows, and [Attempts] sets a message aside that keeps failing.
 //
 // The adapters httphook.Middleware, grpc.Deliver, franz.Consume, natshook.Consume, watermill.Deliver and folder.Consume
 // call Deliver for HTTP, gRPC, Kafka, NATS, other brokers and files. Package profilertest plays a takeover in a test.
