@@ -29,6 +29,7 @@ type summary struct {
 	version uint64 // the version of the block
 	groups  []group
 	labels  labelIndex
+	search  searchIndex
 	// times is nil until a filter needs it, because it takes longer to compute than the rest.
 	times *timeIndex
 	// hasOrderKeys says that the block has a run with an order key that is not done.
@@ -117,7 +118,9 @@ func (a *API) summariseBlock(blocks cachetypes.Blocks, i int, needsTimes bool) s
 
 		s.hasOrderKeys = s.hasOrderKeys || a.cfg.Runs.NeedsOrder(m)
 		s.add(a.traitsOf(m), m.Updated)
+		earlierLabels := len(s.labels)
 		s.labels.add(place, m)
+		s.search.add(place, m, len(s.labels) > earlierLabels)
 		if needsTimes {
 			s.times.add(place, m.Workflow, a.timesOf(m))
 		}
