@@ -23,6 +23,7 @@ func (c *master) unlockAndSend() {
 
 	frames := make([]directFrame, 0, 4)
 	for f := range c.followers {
+		f.stopCollecting()
 		if f.takesDirectFrame() && f.sendMu.TryLock() {
 			frames = append(frames, directFrame{f, f.nextDirectFrame()})
 		}

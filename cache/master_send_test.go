@@ -383,26 +383,28 @@ func TestSnapshotFramesAlternateWithLogFrames(t *testing.T) {
 }
 
 // One frame is unacknowledged when a new record is written. The sender keeps that record back until the batch is full,
-// its delay is over, or a ping is due. While puts wait for the ack, only a witness gets even a full batch.
+// its delay is over, or a ping is due. If a caller waits, it does so only for a near slave and several writers.
 func TestRecordsAreBatchedWhileAFrameIsUnacknowledged(t *testing.T) {
 	for name, c := range map[string]struct {
-		hello                    func(*hello)
-		putWaits, pingDue, flush bool
-		size                     int
-		sent                     bool
+		putWaits, severalWriters, isFar bool
+		pingDue, flush                  bool
+		size                            int
+		sent                            bool
 	}{
-		"small batch":                        {size: 1},
-		"full batch":                         {size: batchBytes, sent: true},
-		"small batch after its delay":        {size: 1, flush: true, sent: true},
-		"small batch in place of a ping":     {size: 1, pingDue: true, sent: true},
-		"full batch while puts wait":         {size: batchBytes, putWaits: true},
-		"witness, small batch, puts wait":    {hello: asNonCandidate, size: 1, putWaits: true, flush: true},
-		"witness, full batch, puts wait":     {hello: asNonCandidate, size: batchBytes, putWaits: true, sent: true},
-		"witness, small batch after a delay": {hello: asNonCandidate, size: 1, flush: true, sent: true},
+		"small batch":                     {size: 1},
+		"small batch for a far slave":     {size: 1, isFar: true},
+		"full batch":                      {size: batchBytes, sent: true},
+		"small batch after its delay":     {size: 1, flush: true, sent: true},
+		"small batch in place of a ping":  {size: 1, pingDue: true, sent: true},
+		"one writer waits":                {size: 1, putWaits: true, sent: true},
+		"several writers wait":            {size: 1, putWaits: true, severalWriters: true},
+		"several writers and a far slave": {size: 1, putWaits: true, severalWriters: true, isFar: true, sent: true},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t, synchronous)
-			f := m.slaveInSync(1, c.hello)
+			f := m.slaveInSync(1)
+			f.isNear = !c.isFar
+			m.quorum.hadSeveralWaiters = c.severalWriters
 			m.writeRecord()
 			if c.putWaits {
 				m.beginPut("awaited", "v")
@@ -415,6 +417,21 @@ func TestRecordsAreBatchedWhileAFrameIsUnacknowledged(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestCallerThatBeginsToWaitWakesTheSenderOfACollectedRecord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t)
+		f := m.slaveInSync(1)
+		m.startCall(f.send)
+		m.put("k", "first")
+		m.wantSent(f, "after the first put", frame.Live)
+
+		m.put("k", "second")
+		m.wantSent(f, "while nobody waits")
+		m.startCall(m.Flush)
+		m.wantSent(f, "when a caller waits", frame.Live)
+	})
 }
 
 // One frame is unacknowledged, and no record follows it. The sender asks to be woken by the next write, and not only by

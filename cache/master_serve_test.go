@@ -132,7 +132,7 @@ func TestLogBeforeAllRememberedTermsCountsAsCommon(t *testing.T) {
 			m.promote(2 + epoch)
 		}
 
-		_, w, err := m.addFollower(nil, h, connSlave)
+		_, w, err := m.addFollower(secure.NewConn(newScriptedConn(), false), h, connSlave)
 		if err != nil {
 			t.Fatal(err)
 		}

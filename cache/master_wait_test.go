@@ -656,7 +656,7 @@ func TestWriteDoesNotWaitForRoom(t *testing.T) {
 }
 
 // While an ack is outstanding, the master delays a small frame, but sends it after maxBatchDelay. It sends a large
-// frame at once, unless puts wait for the previous one.
+// frame at once.
 func TestALittleIsHeldBackAndALotIsNot(t *testing.T) {
 	a, slave := start(t, "a", nil), start(t, "b", nil)
 	a.promote(1)
@@ -685,14 +685,7 @@ func TestALittleIsHeldBackAndALotIsNot(t *testing.T) {
 	// nextFrame itself.
 	a.mu.Lock()
 	for f := range a.followers {
-		// A put waits.
-		a.Cache.putGroups = []*commitGroup{{}}
 		a.local.log.Append(&oplog.Record{Op: oplog.OpPut, Key: []byte("k"), Value: make([]byte, 2*batchBytes)})
-		if f.nextFrame(noPingDue, flushBatch).kind != 0 {
-			t.Error("a second frame is sent while puts wait for the first")
-		}
-
-		a.Cache.putGroups = nil
 		if f.nextFrame(noPingDue, letBatchFill).kind == 0 {
 			t.Error("more than batchBytes is held back")
 		}

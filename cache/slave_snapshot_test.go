@@ -208,7 +208,7 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 			newMaster := InstanceID{9}
 			term := Reign{3, newMaster}
 			h := hello{mode: modePull, cluster: clusterTag(a.cfg.Cluster), instance: newMaster, term: term}
-			f, _, err := a.addFollower(nil, &h, connNewMaster)
+			f, _, err := a.addFollower(secure.NewConn(newScriptedConn(), false), &h, connNewMaster)
 			a.mu.Lock()
 			defer a.mu.Unlock()
 			delete(a.followers, f) // nobody is there

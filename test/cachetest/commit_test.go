@@ -89,6 +89,8 @@ type commitModel struct {
 	seq     uint64 // of the last cache.Voters
 	clients sync.WaitGroup
 
+	socketTimeout time.Duration // 0 selects the default
+
 	mu sync.Mutex // guards the fields below
 	// committed has the greatest value of each key that was acknowledged or read. The values of a key only grow,
 	// and no key is removed.
@@ -333,6 +335,8 @@ func (m *commitModel) start(p *member) {
 		Durable:   m.durable,
 		Network:   host,
 		Now:       func() time.Duration { return time.Since(m.began) },
+
+		SocketTimeout: m.socketTimeout,
 	})
 	if err == nil {
 		p.named, err = c.Named("sync")

@@ -27,10 +27,16 @@ func awaitCallback(named *cache.Named) error {
 }
 
 // withQuietCluster runs a test on three durable voters and a spare, which have no clients. The first is master.
-func withQuietCluster(t *testing.T, link Link, syncTime time.Duration, test func(*testing.T, *commitModel)) {
+func withQuietCluster(
+	t *testing.T, link Link, syncTime time.Duration, test func(*testing.T, *commitModel), options ...func(*commitModel),
+) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newCommitModel(t, 1)
 		defer m.close()
+		for _, option := range options {
+			option(m)
+		}
+
 		m.fabric.SetLink(link)
 		m.recover()
 		m.master.depose()
@@ -101,7 +107,7 @@ func TestCommitsWaitForNoTimer(t *testing.T) {
 				for _, callers := range []int{1, 2, 1, 3, 16, 1} {
 					m.wantCommitsWithin(10*c.syncTime, callers, 42)
 				}
-			})
+			}, withoutPings)
 		})
 	}
 }

@@ -397,3 +397,10 @@ func (l *listener) close() {
 
 // Addr implements [net.Listener].
 func (l *listener) Addr() net.Addr { return net.TCPAddrFromAddrPort(l.addr) }
+
+// RoundTrip returns what a kernel would measure on this stream, so that a master knows whether its slave is near.
+func (s *stream) RoundTrip() time.Duration {
+	s.f.mu.Lock()
+	defer s.f.mu.Unlock()
+	return 2 * s.f.link.Delay
+}
