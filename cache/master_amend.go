@@ -39,6 +39,22 @@ func (n amender) Amend(id string, value []byte) bool {
 	return true
 }
 
+// MayDelay implements [cachetypes.Amender].
+func (n amender) MayDelay(id string, growth int) bool {
+	c := &n.cache.master
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	t := n.table()
+	e := t.peek(t.messageKey(id))
+	if !c.cfg.Durable || !c.mayAmend(t, e) || !e.inFlight {
+		return false
+	}
+
+	request := roomRequest{key: e.key(), size: len(e.value()) + growth, isMessage: t.mayHoldMessages()}
+	return t.checkRoom(c, request) == nil
+}
+
 // mayAmend reports whether this instance may amend an entry, which can be nil.
 func (c *master) mayAmend(t *table, e *entry) bool {
 	replicates := c.writable && t.declaredInLog && !t.partlyReplicated

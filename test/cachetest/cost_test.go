@@ -101,7 +101,7 @@ func TestUnawaitedWriteSharesTheNextCommit(t *testing.T) {
 	for name, tt := range map[string]struct{ during, after time.Duration }{
 		"while a commit is under way": {50 * time.Microsecond, 400 * time.Microsecond},
 		"a round trip before":         {500 * time.Microsecond, 300 * time.Microsecond},
-		"two milliseconds before":     {500 * time.Microsecond, 2100 * time.Microsecond},
+		"a millisecond before":        {500 * time.Microsecond, 1100 * time.Microsecond},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withMeteredPair(t, func(p *meteredPair) {

@@ -23,6 +23,10 @@ type Amender interface {
 	// Amend replaces the value of a message, and does not wait for slaves. The value may be only slightly larger,
 	// because no limit is checked. If Amend returns false, it has written nothing, and the caller can write as usual.
 	Amend(id string, value []byte) bool
+	// MayDelay reports whether the caller may put off the next write of a message in flight for a moment. That needs
+	// commits on disk, with which the cache delays such writes too. The message also has to have room to grow by so
+	// many bytes, and to be amendable in case another writer takes that room.
+	MayDelay(id string, growth int) bool
 	// MayStoreDetails reports whether the next write may have details. That is false only if they have used up their
 	// share in a cache from which the master cannot remove them.
 	MayStoreDetails() bool

@@ -288,6 +288,7 @@ func (l *Ledger) save(r *reservation) error {
 	r.unsaved = false
 	l.countAsWritten(r)
 	r.saveErr = l.store.Save(r.current())
+	r.Overdraws = false // promiseRoom permits that for one write.
 	if r.saveErr == nil {
 		r.unsavedEffect = ""
 	}

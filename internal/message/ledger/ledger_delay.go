@@ -8,6 +8,13 @@ import (
 // saveDelay is how long a change that nobody waits for may stay in memory, so that it shares a write with the next.
 const saveDelay = 2 * time.Millisecond
 
+// Delaying is a [Store] for which the result of an effect may wait for the next write of its record.
+type Delaying interface {
+	// MayDelay reports whether a write of this record in flight may wait for saveDelay, and has room to grow by so many
+	// bytes. If so, Save accepts that write with Record.Overdraws. The ledger holds the store's lock.
+	MayDelay(key string, growth int) bool
+}
+
 // delayedSave is a change of a record that has to be saved by the time due.
 type delayedSave struct {
 	reservation *reservation
@@ -25,6 +32,28 @@ func (l *Ledger) saveSoon(r *reservation) {
 	if !l.isSaveTimed {
 		l.isSaveTimed = true
 		time.AfterFunc(saveDelay, l.saveDue)
+	}
+}
+
+// promiseRoom reports whether the results of a record may wait for its next write. The handler goes on meanwhile, so
+// that write then succeeds even if another writer has taken the room. All delayed writes have to fit together.
+func (l *Ledger) promiseRoom(r *reservation) bool {
+	store, delays := l.store.(Delaying)
+	if !delays || !store.MayDelay(r.Key, (len(l.unsaved)+1)*MaxResults) {
+		return false
+	}
+
+	r.Overdraws = true
+	return true
+}
+
+// savePromised writes the results that promiseRoom has let wait. It runs before a message or a put begins, because a
+// handler may have derived that from a result. The log then has the result first.
+func (l *Ledger) savePromised() {
+	for _, d := range l.unsaved {
+		if r := d.reservation; r.Overdraws && l.reservations[r.Key] == r {
+			_ = l.save(r) // The next call that needs the write gets the error too.
+		}
 	}
 }
 

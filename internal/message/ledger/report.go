@@ -76,6 +76,7 @@ func (s *Session) beginReport(c *call.BeginReport) (Answer, error) {
 	l := s.ledger
 	l.store.Lock()
 	defer l.store.Unlock()
+	l.savePromised()
 
 	term := l.term.Load()
 	a := Answer{Left: l.leaseLeft(term), isReport: true, delivery: c.Delivery}

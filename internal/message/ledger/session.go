@@ -295,6 +295,11 @@ func (l *Ledger) noteEffectEnd(r *reservation, c *call.EffectEnd) error {
 		r.unsavedEffect = cmp.Or(r.unsavedEffect, c.Name)
 	}
 
+	// A success is usually followed at once by the next effect or by the message's end, which write the record too.
+	if c.Outcome == call.Completed && l.promiseRoom(r) {
+		l.saveSoon(r)
+		return nil
+	}
 	return l.saveOrShare(r)
 }
 

@@ -16,6 +16,7 @@ func (s *Session) begin(c *call.Begin) (Answer, error) {
 	l := s.ledger
 	l.store.Lock()
 	defer l.store.Unlock()
+	l.savePromised()
 
 	term := l.term.Load()
 	left := l.leaseLeft(term)

@@ -63,7 +63,7 @@ type Record struct {
 	// changes only its journal and its story. If the store cannot do that, Tidied applies.
 	KeepsAge bool
 	// Overdraws asks the store to accept the next write even if its memory is full. The record is in flight, and has
-	// grown only slightly.
+	// grown only slightly, or by results for which the store had room a moment ago.
 	Overdraws bool
 
 	// The store sets the fields below when it loads a record.
