@@ -40,9 +40,9 @@ func (a *app) backupCmd() *cobra.Command {
 		Use:   "backup FILE",
 		Short: "Save all caches and workflow runs to a file",
 		Long: `Save all caches, with the runs of workflows, as they are at one committed
-position. Run it on the master or on a slave that is in sync; the service goes on
-meanwhile. FILE is replaced only when the new backup is complete and verified.
-It is not encrypted, and has neither the key nor the settings.`,
+position. Run it on the master or on a slave that is in sync; the service goes
+on meanwhile. FILE is replaced only when the new backup is complete and
+verified. It is not encrypted, and has neither the key nor the settings.`,
 		Example: "  interlok-ha backup /srv/backups/orders.backup",
 		Args:    cobra.ExactArgs(1),
 	}, func(cmd *cobra.Command, c *adminclient.Client) error {

@@ -56,9 +56,12 @@ func doctorsMachine(t *testing.T, words ...string) (environ []string) {
 	return []string{"XDG_RUNTIME_DIR=" + sockets}
 }
 
+// quickHeartbeats is a setting that shortens a call of doctor, which listens to the group for two heartbeats.
+const quickHeartbeats = "failover.delay=20"
+
 func writeSettingsOf(t *testing.T, cluster, file string) {
 	text := "# Written by interlok-ha init or join.\nfailover.interface = lo\nfailover.cluster = " + cluster +
-		"\nfailover.state.dir = " + filepath.Join(t.TempDir(), "state")
+		"\nfailover.state.dir = " + filepath.Join(t.TempDir(), "state") + "\n" + quickHeartbeats
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +129,7 @@ func TestDoctorRecognisesTheExampleOfThePackage(t *testing.T) {
 
 	// Flags can make the example usable.
 	wantDoctor(t, environ, 0, "of cluster orders", "--set", "failover.key.file=", "--set", "failover.interface=lo",
-		"--set", "failover.state.dir="+filepath.Join(t.TempDir(), "state"))
+		"--set", "failover.state.dir="+filepath.Join(t.TempDir(), "state"), "--set", quickHeartbeats)
 }
 
 func TestDoctorExaminesTheServiceThatReadsItsFile(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
@@ -46,6 +47,7 @@ func TestAgreedMembersReplaceTheListOfPeers(t *testing.T) {
 
 func TestHeardPeersAreListedIfNoneCanBeProbed(t *testing.T) {
 	p := runningMachine(t)
+	p.Settings.Election.Delay = 20 * time.Millisecond // The check listens to the group for two heartbeats.
 	wantChecks(t, p.checkPeers(t.Context()), "no other instance is known")
 	wantChecks(t, Machine{Settings: p.Settings}.checkPeers(t.Context()), "no other instance is known")
 

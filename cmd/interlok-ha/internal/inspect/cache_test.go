@@ -33,24 +33,28 @@ func TestWords(t *testing.T) {
 // refuses that order, as after a restart, is asked by key.
 func TestGather(t *testing.T) {
 	const many = 3 * pageSize
+	keys := make([]string, many)
+	for i := range keys {
+		keys[i] = fmt.Sprintf("k%05d", i)
+	}
+
 	for _, refuses := range []bool{false, true} {
 		ask := func(q admin.CacheQuery) (p admin.CachePage, err error) {
 			if refuses && q.Order != "" {
 				return p, &admin.Error{Kind: admin.KindUsage}
 			}
-			key := func(i int) string { return fmt.Sprintf("k%05d", i) }
 			for i := range many {
 				if q.Order != "" { // that of the instance is another one
 					i = many - 1 - i
 				}
-				if q.After != "" && (key(i) <= q.After) != (q.Order != "" && key(i) != q.After) {
+				if q.After != "" && (keys[i] <= q.After) != (q.Order != "" && keys[i] != q.After) {
 					continue
 				}
 				if len(p.Entries) == q.Limit {
 					p.Next, p.Order = p.Entries[q.Limit-1].Key, q.Order
 					break
 				}
-				p.Entries = append(p.Entries, admin.CacheEntry{Key: key(i)})
+				p.Entries = append(p.Entries, admin.CacheEntry{Key: keys[i]})
 			}
 			return p, nil
 		}
