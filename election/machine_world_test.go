@@ -19,7 +19,7 @@ import (
 func TestColdStartElectsTheFirstInstanceOnce(t *testing.T) {
 	for _, withQuorum := range []bool{false, true} {
 		t.Run(fmt.Sprint("quorum=", withQuorum), func(t *testing.T) {
-			for count := 1; count <= 9; count++ {
+			for count := 1; count <= effort.Count(5, 9); count++ {
 				w := newWorld(t)
 				for i := range count {
 					number := byte(0x30 + 3*i)
@@ -533,7 +533,7 @@ func TestDeterminism(t *testing.T) {
 		return h.Sum64()
 	}
 	first := run(0)
-	for range 5 {
+	for range effort.Count(1, 5) {
 		if got := run(0); got != first {
 			t.Fatalf("hash %x, then %x", first, got)
 		}
