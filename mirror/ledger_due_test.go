@@ -16,6 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // due returns the ledger's answer to a poll of Resume.
@@ -270,7 +271,7 @@ func newAgendaModel(t *testing.T, seed uint64) *agendaModel {
 }
 
 func (m *agendaModel) run() {
-	for round := range 6 {
+	for round := range system.Count(2, 6) {
 		m.changeOften(m.master)
 		if round%2 == 0 {
 			m.split(round)

@@ -20,6 +20,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/leaks"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m, leaks.Gossip()...) }
@@ -274,7 +275,8 @@ func TestMany(t *testing.T) {
 			p := a.profiler
 			orders := p.Workflow("orders", profiler.Again())
 			validate, publish := p.Service("validate"), p.Producer("publish")
-			const workers, each = 8, 200
+			const workers = 8
+			each := system.Count(40, 200)
 			var wg sync.WaitGroup
 
 			for w := range workers {

@@ -18,10 +18,11 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/effort"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 var (
-	histories    = flag.Int("histories", effort.Count(10, 100), "how many random histories TestDeliveriesModel runs")
+	histories    = flag.Int("histories", effort.Count(system.Count(3, 10), 100), "how many histories each model runs")
 	firstHistory = flag.Uint64("history", 1, "the seed of the first of them")
 )
 

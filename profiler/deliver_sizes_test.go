@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // The tests in this file use the numbers of the manual, and not the constants of the code.
@@ -70,6 +71,7 @@ func TestResultsOfExactly64KiBAreStored(t *testing.T) {
 }
 
 func TestMessageMayHaveExactly1000Undos(t *testing.T) {
+	system.Bulky(t)
 	refunds := 0
 	refund := func(context.Context, string) error {
 		refunds++

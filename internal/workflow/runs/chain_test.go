@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/flow"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // The ids are stored, and the Python package's test kit derives the same.
@@ -69,7 +70,7 @@ func (l *lab) expectAfterAWhile(r flowapi.Run, state string) {
 }
 
 func TestChildWithAnAliasReachesItsParent(t *testing.T) {
-	for write := range 14 {
+	for write := 0; write < 14; write += system.Count(4, 1) {
 		synctest.Test(t, func(t *testing.T) {
 			id := []string{"", "é/ %", "(a)#1/"}[write%3]
 			l, parent, _ := withAliasedChild(t, id, map[int]string{write: diesLosing})

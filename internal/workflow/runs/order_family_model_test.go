@@ -15,6 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/flow"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // familyModel is an orderModel whose runs do their work in children and grandchildren. A family is a root run with its
@@ -215,7 +216,7 @@ func (m *familyModel) describeUnfinished(key int) (text string) {
 // Parents are cancelled and retried while their descendants work, compensate, fail and are given up. Meanwhile masters
 // and programs die, and networks are cut.
 func TestRandomFamiliesOfOneKeyKeepTheirOrder(t *testing.T) {
-	const seedsPerProgram = 4
+	seedsPerProgram := uint64(system.Count(1, 4))
 	var undone int
 	for i := range seedsPerProgram * *programs {
 		seed := *firstSeed + i

@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/flow"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 const (
@@ -166,7 +167,7 @@ func (m *orderModel) operate(key int) {
 
 // Runs fail, sleep, and are given up, cancelled and retried. Meanwhile masters and programs die, and networks are cut.
 func TestRandomRunsOfOneKeyKeepTheirOrder(t *testing.T) {
-	const seedsPerProgram = 8
+	seedsPerProgram := uint64(system.Count(2, 8))
 	for i := range seedsPerProgram * *programs {
 		seed := *firstSeed + i
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

@@ -21,6 +21,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/effort"
 	"github.com/interlok-ha/interlok-ha/test/findings"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func define(name string, code part, options ...flow.Option) *flow.Workflow[int, int] {
@@ -285,19 +286,20 @@ func TestWaitingRunsHoldNothingAndLeaveRoomForAChild(t *testing.T) {
 }
 
 func TestLoopOverChildrenIsNotReplayedForEach(t *testing.T) {
+	children := system.Count(200, 1000)
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int32
 		child := define("c", do("a", seq()))
 		l := newLab(t, 1, nil, child, define("w", func(ctx context.Context) (err error) {
-			for i := 0; i < 1000 && err == nil; i++ {
+			for i := 0; i < children && err == nil; i++ {
 				calls.Add(1)
 				_, err = child.Call(ctx, i)
 			}
 			return err
 		}))
 		l.start("0")
-		if l.expect(&ledger{}, "done", ""); calls.Load() > 2000 {
-			t.Errorf("%d calls for 1000 children", calls.Load())
+		if l.expect(&ledger{}, "done", ""); int(calls.Load()) > 2*children {
+			t.Errorf("%d calls for %d children", calls.Load(), children)
 		}
 	})
 }

@@ -20,13 +20,14 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // This is the model of a pair whose messages and runs are half done when it splits. The programs note what they have
 // achieved on each side. From those facts alone the model knows which keys the alarm has to count, and what must not
 // run again.
 
-var splits = flag.Int("splits", 12, "the number of histories of TestSplitModel")
+var splits = flag.Int("splits", system.Count(3, 12), "the number of histories of TestSplitModel")
 
 // facts has the progress of one message or run, such as "charge=a" for an outcome, or "signal paid".
 type facts map[string]bool
