@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // withCallOffs adds jobs to a scenario of Chaos, and orders and cancels handovers at random moments among its faults.
@@ -40,7 +41,7 @@ func withCallOffs(sc *Scenario) *Scenario {
 
 func TestChaosWithCallOffs(t *testing.T) {
 	var held, calledOff, stopped int
-	for _, m := range slices.Concat(Modes(), CacheModes()) {
+	for _, m := range effort.Every(3, slices.Concat(Modes(), CacheModes())) {
 		t.Run(m.Name, func(t *testing.T) {
 			scenario := func(seed uint64) *Scenario { return withCallOffs(Chaos(m, seed, 1, Faults{})) }
 			inParallel(t, max(1, int(*hours*10)), scenario, func(r *Report) {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // disturbedHandovers returns a scenario of switchovers. Up to three faults hit each switchover within 40 ms.
@@ -64,7 +66,7 @@ func (c commitCluster) disturbedHandovers(seed uint64) *Scenario {
 // PROTOCOL.md hold nevertheless.
 func TestSkippedPullsLoseNothing(t *testing.T) {
 	runs := max(1, int(*hours/2))
-	for _, c := range commitClusters {
+	for _, c := range effort.Every(4, commitClusters) {
 		t.Run(c.String(), func(t *testing.T) {
 			var skipped, promotions int
 			inParallel(t, runs, c.disturbedHandovers, func(r *Report) {

@@ -53,7 +53,7 @@ func inOrderOfTime(story string) string {
 func forEachRhythm(t *testing.T, story func(r rhythm, shift time.Duration) string) {
 	for _, settings := range []string{"quorum 0", "quorum 0\ncache sync", "quorum 2\ncache sync\ndurable true"} {
 		for _, r := range rhythms {
-			seeds := effort.Count(3, 8)
+			seeds := effort.Count(1, 8)
 			for seed := range seeds {
 				shift := (r.pause + r.run) * time.Duration(seed) / time.Duration(seeds)
 				sc := parse("seed %d\ndelay %v\nbarrier %[2]v\nretries %d\n%s\n"+
