@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // outage is a power cut that follows a number of calls of the disk.
@@ -62,7 +64,7 @@ func (o *outage) leave(cut func(target, source string) error) {
 func TestPowerCutAtAnyCallSendsEachRowOnce(t *testing.T) {
 	for leaves, cut := range cuts {
 		t.Run(leaves, func(t *testing.T) {
-			for calls, isCut := 1, true; isCut; calls++ {
+			for calls, isCut := 1, true; isCut; calls += system.Count(4, 1) {
 				logOf(t, func(r *rig) {
 					r.options = Options{Dir: r.options.Dir, Renamed: true}
 					r.handle = r.postRows

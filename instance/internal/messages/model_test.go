@@ -16,9 +16,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-var histories = flag.Uint64("histories", 300, "how many histories TestStatusListAndShowAgree plays")
+var histories = flag.Uint64("histories", uint64(system.Count(100, 300)), "how many histories each model plays")
 
 // TestStatusListAndShowAgree plays the sagas of the deliveries' model on a real cache. Each history has a message and a
 // workflow of its own, which are named after its seed.
