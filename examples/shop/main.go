@@ -24,7 +24,8 @@ func main() {
 	}
 
 	once := httphook.Middleware(p.Workflow("orders"), httphook.Options{Caller: account})
-	log.Fatal(http.ListenAndServe(os.Args[1], once(http.HandlerFunc(order))))
+	http.Handle("POST /", once(http.HandlerFunc(order)))
+	log.Fatal(http.ListenAndServe(os.Args[1], nil))
 }
 
 func order(w http.ResponseWriter, r *http.Request) {
