@@ -37,6 +37,31 @@ func TestDivergedEntryIsCommittedOnlyWithItsFlag(t *testing.T) {
 	}
 }
 
+func TestBytesOfAnEmptiedDivergedEntry(t *testing.T) {
+	const (
+		recordHeader = "\x08\x00\x00" + "\x00\x01" + "\x00\x00\x00\x21" + "\x00\x00\x00\x00\x00\x64"
+		epoch        = "\x00\x00\x00\x00\x00\x00\x00\x01"
+		instance     = "\x01\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"
+		original     = "\x00\x00\x00\x00\x00\x00\x00\x05"
+		flags        = "\x21"
+		stored       = recordHeader + "k" + epoch + instance + original + flags
+	)
+	want := storeDiverged("k", "", asInFlight)
+	want.isEmptied = true
+
+	if got := want.record(0).Append(nil); string(got) != stored {
+		t.Errorf("the record is %q, want %q", got, stored)
+	}
+
+	var rec oplog.Record
+	if _, err := rec.Parse([]byte(stored)); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := parseDiverged(DefaultName, &rec); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("the record is read as %+v with the error %v, want %+v", got, err, want)
+	}
+}
+
 func TestDivergedRecordWithoutAWholeHeaderIsMalformed(t *testing.T) {
 	rec := oplog.Record{Op: oplog.OpDiverged, Key: []byte("k"), Value: make([]byte, divergedHeaderSize-1)}
 	if err := newStoreCopy(t).applyRecords(rec.Append(nil), 1); !errors.Is(err, errMalformed) {

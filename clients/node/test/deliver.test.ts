@@ -8,6 +8,7 @@ import { test } from "node:test";
 import { setImmediate as yieldToIO } from "node:timers/promises";
 import { runInNewContext } from "node:vm";
 import { deliver, isPermanent, type Message, permanent } from "../src/index.ts";
+import { contentOf } from "../src/values.ts";
 
 const workflow = "tests";
 
@@ -206,6 +207,11 @@ test("bytes are content, and only the bytes count", async () => {
   for (const other of [bytes.with(0, 8), { file: bytes }, new Uint8Array()]) {
     await assert.rejects(deliver(workflow, id, () => fail("ran again"), other), failure("permanent", /other content/));
   }
+});
+
+test("the form of bytes in a stored fingerprint never changes", () => {
+  const digest = "20cd4732ae60507a2e2e01ae3ca7a75cc3c0d5a4e98f9a69689e1f31df74493e";
+  assert.deepEqual(contentOf({ file: Buffer.from("kettle") }), { file: { "interlok-ha.bytes": digest } });
 });
 
 test("an ordinary error is stored with its causes, and without its other fields", async () => {

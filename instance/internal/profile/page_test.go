@@ -43,6 +43,28 @@ func TestBytesOfAPage(t *testing.T) {
 	}
 }
 
+func TestBytesOfTheRowsWithoutAStep(t *testing.T) {
+	var c counter
+	c.Count(meter.Run{Name: orders, ID: "7", Took: 3, NoStep: 1, Waited: 2})
+
+	d := draft{header{ID: 7, Version: 1, Scale: hours, Start: 3600}, map[meter.Name]cell{}, map[meter.Name]time.Time{}}
+	for name, f := range c.take() {
+		d.add(hours, time.Unix(3700, 0), name, f)
+	}
+
+	const id = "\x00\x91\x06\x007"
+	want := withChecksum([]byte("ILHPROF1" + "\x07\x02\x01\x90\x1c" +
+		"\x06orders\x00\x08workflow" + "\x0d\x01\x00\x00\x00\x03\x01\x01\x01" + id +
+		"\x00\x09(no step)\x07no-step" + "\x0d\x01\x00\x00\x00\x01\x01\x01\x01" + id +
+		"\x00\x12(sleeps and waits)\x07waiting" + "\x0d\x01\x00\x00\x00\x02\x01\x01\x01" + id))
+	if got := d.nextVersion().bytes; string(got) != string(want) {
+		t.Errorf("the page is %q, want %q", got, want)
+	}
+	if parsePage(want) == nil {
+		t.Error("the page is rejected")
+	}
+}
+
 func FuzzParsePage(f *testing.F) {
 	f.Add([]byte(storedPage))
 	f.Add([]byte(storedPage[:40]))

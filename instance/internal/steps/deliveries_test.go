@@ -117,10 +117,11 @@ func TestAnIDWithOtherContentIsRefused(t *testing.T) {
 }
 
 func TestHalfASurrogatePairHasTheFingerprintOfTheReplacementCharacter(t *testing.T) {
-	got, err := fingerprintOf([]byte(`{"comment":"thanks \ud83d"}`))
-	want, _ := fingerprintOf([]byte(`{"comment":"thanks \ufffd"}`))
-	if err != nil || got != want {
-		t.Errorf("the fingerprint is %q with the error %v, want %q", got, err, want)
+	const stored = "b4b9fd80a9d6341dbe695b6ed653be38"
+	for _, content := range []string{`{"comment":"thanks \ud83d"}`, `{"comment":"thanks \ufffd"}`} {
+		if got, err := fingerprintOf([]byte(content)); err != nil || got != stored {
+			t.Errorf("the fingerprint of %s is %q with the error %v, want %q", content, got, err, stored)
+		}
 	}
 }
 

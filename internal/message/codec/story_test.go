@@ -31,6 +31,21 @@ func TestStoryBytes(t *testing.T) {
 	}
 }
 
+func TestBytesOfAnOperatorsChanges(t *testing.T) {
+	const stored = "\x00\x00\x02" + "\x02" + "\x01\xe8\x07\x03" + "\x02\xd0\x0f\x03"
+	want := record.Story{Changes: []record.Change{
+		{Kind: record.ChangeCancel, At: 1000, After: 3},
+		{Kind: record.ChangeRetry, At: 2000, After: 3},
+	}}
+
+	if got := EncodeStory(&want); string(got) != stored {
+		t.Errorf("the bytes are %q, want %q", got, stored)
+	}
+	if got := parseStory([]byte(stored)); !reflect.DeepEqual(got, want) {
+		t.Errorf("the story is %+v, want %+v", got, want)
+	}
+}
+
 func FuzzStory(f *testing.F) {
 	f.Add([]byte(storyBytes))
 	f.Fuzz(func(t *testing.T, b []byte) {
