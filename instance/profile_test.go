@@ -51,7 +51,7 @@ func TestProfileOutlivesItsMasterAndARestart(t *testing.T) {
 		t.Helper()
 		p, err := api{Node: n}.Profile(t.Context(), time.Now().Add(-time.Hour))
 		var rows []string
-		for _, r := range p.Steps {
+		for _, r := range p.Rows() {
 			row := fmt.Sprintf("%s: %d runs, %d failed, %d skipped", r.Kind, r.Runs, r.Failures, r.Duplicates)
 			rows = append(rows, row)
 		}

@@ -69,7 +69,7 @@ func printProfile(out *screen.Page, p admin.Profile, target shell.Target, now ti
 		"WORKFLOW", "STEP", ">ATTEMPTS", ">PER MIN", ">FAILED", ">SKIPPED", ">OPEN", ">P50", ">P99", ">MAX",
 		">SHARE", "TREND",
 	}}
-	for _, r := range p.Steps {
+	for _, r := range p.Rows() {
 		var share, trend string
 		if r.MaxUs != nil || r.Share > 0 {
 			share = fmt.Sprintf("%.0f %%", 100*r.Share)

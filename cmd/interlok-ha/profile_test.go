@@ -69,8 +69,9 @@ func TestProfileShowsRemaindersMarksAndTheSlowestMessage(t *testing.T) {
 	p := admin.Profile{Instance: "a", Since: admin.Time{Time: now}, Steps: []admin.ProfileRow{
 		row("", admin.StepWorkflow, 1),
 		row("ship*", admin.StepProducer, 0.6),
-		row("(no step)", admin.ProfileNoStep, 0.4),
+		{Workflow: "refunds", Kind: admin.StepWorkflow},
 	}}
+	p.Remainders = []admin.ProfileRow{row("(no step)", admin.ProfileNoStep, 0.4)}
 
 	var out screen.Page
 	printProfile(&out, p, shell.Target{}, now)
@@ -78,6 +79,7 @@ func TestProfileShowsRemaindersMarksAndTheSlowestMessage(t *testing.T) {
 orders    -                 1       0  500 ms  100 %
 orders    ship*             1       0  300 ms   60 %
 orders    (no step)         -       -  200 ms   40 %
+refunds   -                 0       0       -      -
 measured on a since 12:00:00
 * marks a publish of Interlok that a second delivery repeats
 slowest, with 500 ms: interlok-ha messages show --workflow orders -- '-o 1'

@@ -1,6 +1,9 @@
 package admin
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // DefaultProfileTime is how far a profile reaches back unless the request chooses another time.
 const DefaultProfileTime = 24 * time.Hour
@@ -33,8 +36,22 @@ type Profile struct {
 	// Lost is always 0, because the figures do not pass through the queue of the plugins.
 	Lost uint64 `json:"lost"`
 	// Steps has a row for each workflow, followed by the rows of its steps. Both are sorted by total time, the
-	// greatest first. The rows of the kinds "no-step" and "waiting" follow the steps.
+	// greatest first.
 	Steps []ProfileRow `json:"steps"`
+	// Remainders has the time of each workflow that belongs to no step, in rows of the kinds "no-step" and "waiting".
+	Remainders []ProfileRow `json:"remainders,omitempty"`
+}
+
+// Rows returns all rows in the order of a table, in which the remainders of a workflow follow its steps.
+func (p *Profile) Rows() []ProfileRow {
+	places := map[string]int{}
+	for i, r := range p.Steps {
+		places[r.Workflow] = i
+	}
+
+	all := slices.Concat(p.Steps, p.Remainders)
+	slices.SortStableFunc(all, func(a, b ProfileRow) int { return places[a.Workflow] - places[b.Workflow] })
+	return all
 }
 
 // ProfileRow has the figures of a workflow, or of one step in it. Times are in microseconds.

@@ -69,7 +69,8 @@ func (p *page) checkAxes() {
 		approvals[i].Workflow = "approvals"
 		approvals[i].Series.Runs = make([]uint64, 21)
 	}
-	made.Steps = append(approvals, made.Steps...)
+	made.Steps = slices.Concat(approvals[:2], made.Steps)
+	made.Remainders = approvals[2:]
 
 	p.size(1280, "light")
 	p.eval("location.hash = '#/profile?since=20m'")

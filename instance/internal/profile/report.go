@@ -88,16 +88,20 @@ func (p *Profile) sum(since, firstStart time.Time, indexes []index) admin.Profil
 		Since:      admin.Time{Time: first},
 		Until:      admin.Time{Time: now},
 		IntervalMs: width.Milliseconds(),
-		Steps:      sortedRows(&all, intervals),
+		Steps:      []admin.ProfileRow{},
 	}
-	for i := range report.Steps {
-		report.Steps[i].PerMinute = float64(report.Steps[i].Runs) / max(1, now.Sub(begin).Minutes())
+	for _, row := range sortedRows(&all, intervals) {
+		row.PerMinute = float64(row.Runs) / max(1, now.Sub(begin).Minutes())
+		if row.IsRemainder() {
+			report.Remainders = append(report.Remainders, row)
+		} else {
+			report.Steps = append(report.Steps, row)
+		}
 	}
 	return report
 }
 
-// sortedRows returns each workflow's row followed by those of its steps, both with the greatest total first. The
-// remainders of a workflow follow its steps.
+// sortedRows returns each workflow's row followed by those of its steps, both with the greatest total first.
 func sortedRows(all *rows[gathered], intervals int) []admin.ProfileRow {
 	list := make([]admin.ProfileRow, 0, len(all.byName))
 	var workflowTime float64
@@ -119,12 +123,7 @@ func sortedRows(all *rows[gathered], intervals int) []admin.ProfileRow {
 		list = append(list, row)
 	}
 
-	place := func(r admin.ProfileRow) int {
-		if r.IsRemainder() {
-			return 2
-		}
-		return min(len(r.Step), 1)
-	}
+	place := func(r admin.ProfileRow) int { return min(len(r.Step), 1) } // A workflow's own row has no step.
 	slices.SortStableFunc(list, func(a, b admin.ProfileRow) int {
 		return cmp.Or(
 			cmp.Compare(workflowTotals[b.Workflow], workflowTotals[a.Workflow]),

@@ -236,11 +236,17 @@ func TestRemaindersCompleteTheTimeOfAWorkflow(t *testing.T) {
 	}
 
 	var got []string
-	for _, r := range p.ownReport().Steps {
+	report := p.ownReport()
+	for _, r := range report.Rows() {
 		got = append(got, fmt.Sprintf("%s %.2f", r.Kind, r.Share))
 	}
 	if want := []string{"workflow 1.00", "producer 0.05", "waiting 0.75", "no-step 0.20"}; !slices.Equal(got, want) {
 		t.Errorf("the kinds and shares are %q, want %q", got, want)
+	}
+
+	// Scripts sum and rank the steps.
+	if len(report.Steps) != 2 {
+		t.Errorf("the steps are %+v, want only the workflow and its producer", report.Steps)
 	}
 }
 

@@ -137,7 +137,7 @@ func (m *member) wantRuns(want uint64) {
 
 // rowOf returns the row with this name, or an empty one.
 func rowOf(p admin.Profile, name meter.Name) admin.ProfileRow {
-	for _, r := range p.Steps {
+	for _, r := range p.Rows() {
 		if (meter.Name{Workflow: r.Workflow, Step: r.Step, Kind: r.Kind}) == name {
 			return r
 		}

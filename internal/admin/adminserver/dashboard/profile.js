@@ -15,7 +15,11 @@ const rateOf = (n) => n.toLocaleString([], n < 100 ? { maximumSignificantDigits:
 const sum = (numbers) => numbers.reduce((total, n) => total + n, 0);
 
 // profiledRows returns the rows of the chosen workflow, or of all.
-const profiledRows = () => (profile?.steps || []).filter((r) => !profiled.workflow || r.workflow === profiled.workflow);
+const profiledRows = () => {
+  // The remainders of a workflow follow its steps.
+  const byWorkflow = Map.groupBy([...profile?.steps || [], ...profile?.remainders || []], (row) => row.workflow);
+  return profiled.workflow ? byWorkflow.get(profiled.workflow) || [] : [...byWorkflow.values()].flat();
+};
 
 // chosenRow returns the row whose times are drawn. Without a choice, that is the step that takes most of the time.
 function chosenRow() {
