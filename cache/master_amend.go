@@ -1,6 +1,8 @@
 package cache
 
 import (
+	"context"
+
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 )
@@ -47,12 +49,34 @@ func (n amender) MayDelay(id string, growth int) bool {
 
 	t := n.table()
 	e := t.peek(t.messageKey(id))
-	if !c.cfg.Durable || !c.mayAmend(t, e) || !e.inFlight {
+	delays := c.cfg.Durable && n.name == DefaultName
+	if !delays || !c.mayAmend(t, e) || !e.inFlight {
 		return false
 	}
 
 	request := roomRequest{key: e.key(), size: len(e.value()) + growth, isMessage: t.mayHoldMessages()}
 	return t.checkRoom(c, request) == nil
+}
+
+// SetDelayedWriter implements [cachetypes.Amender].
+func (n amender) SetDelayedWriter(write func()) {
+	if n.name == DefaultName {
+		n.cache.delayedWriter.Store(&write)
+	}
+}
+
+// WriteDelayed implements [cachetypes.Amender].
+func (n amender) WriteDelayed() {
+	if write := n.cache.delayedWriter.Load(); write != nil {
+		(*write)()
+	}
+}
+
+// Discard implements [cachetypes.Amender].
+func (n amender) Discard(key string) {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()               // With an ended context, the removal does not wait for slaves.
+	_ = n.remove(ctx, key) // An entry that stays is evicted later.
 }
 
 // mayAmend reports whether this instance may amend an entry, which can be nil.

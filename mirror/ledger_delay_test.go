@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +14,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/runs"
 	"github.com/interlok-ha/interlok-ha/test/cachetest"
 )
 
@@ -169,11 +172,9 @@ func TestDelayedResultIsWrittenBeforeWorkThatMayBeDerivedFromIt(t *testing.T) {
 		"a reported message": func(n *tinyNode) {
 			n.session.Post(&call.BeginReport{Delivery: 1, Workflow: "rows", Message: "r-1"})
 		},
-		"a put": func(n *tinyNode) {
-			end, err := n.mirror.ledger.BeginPut("state/receipt")
-			succeeds(n.t, err)
-			end()
-		},
+		"a put":     func(n *tinyNode) { succeeds(n.t, n.mirror.named.Put(n.t.Context(), "receipt", nil)) },
+		"a swap":    func(n *tinyNode) { succeeds(n.t, n.mirror.named.Swap(n.t.Context(), "receipt", nil, nil)) },
+		"a removal": func(n *tinyNode) { succeeds(n.t, n.mirror.named.Remove(n.t.Context(), "unpaid")) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			withRunningEffect(t, true, func(t *testing.T, master, _ *tinyNode) {
@@ -181,6 +182,40 @@ func TestDelayedResultIsWrittenBeforeWorkThatMayBeDerivedFromIt(t *testing.T) {
 				begin(master)
 				if !master.hasResultOfCharge() {
 					t.Error("the result is not written yet")
+				}
+			})
+		})
+	}
+}
+
+func TestDelayedResultIsCommittedWithAChangeOfARun(t *testing.T) {
+	waiting := flowapi.Run{Workflow: "parcels", ID: "p-1"}
+	for name, change := range map[string]func(context.Context, *runs.Engine) error{
+		"a start": func(ctx context.Context, e *runs.Engine) error {
+			return e.Start(ctx, flowapi.Run{Workflow: "parcels", ID: "p-2"})
+		},
+		"a signal": func(ctx context.Context, e *runs.Engine) error {
+			paid := flowapi.Signal{Workflow: "parcels", ID: "p-1", Name: "paid", Key: "k", Value: []byte("1")}
+			return e.Send(ctx, paid)
+		},
+		"a cancel": func(ctx context.Context, e *runs.Engine) error { return e.Cancel(ctx, waiting) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRunningEffect(t, true, func(t *testing.T, master, slave *tinyNode) {
+				engine := runs.New(runs.Config{
+					Cache:   master.Internal(),
+					Entries: master.mirror.named,
+					Master:  func() bool { return true },
+					Other:   func() string { return "" },
+				})
+				engine.Open()
+				defer engine.End()
+				succeeds(t, engine.Start(t.Context(), waiting))
+
+				succeeds(t, master.endCharge(call.Completed))
+				succeeds(t, change(t.Context(), engine))
+				if !slave.hasResultOfCharge() {
+					t.Error("the change is committed, but the slave lacks the result")
 				}
 			})
 		})

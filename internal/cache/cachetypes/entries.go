@@ -27,6 +27,13 @@ type Amender interface {
 	// commits on disk, with which the cache delays such writes too. The message also has to have room to grow by so
 	// many bytes, and to be amendable in case another writer takes that room.
 	MayDelay(id string, growth int) bool
+	// SetDelayedWriter sets the function that makes the writes which MayDelay has permitted. Each put, swap and removal
+	// calls it first, without the cache's lock.
+	SetDelayedWriter(write func())
+	// WriteDelayed calls that function, if there is one.
+	WriteDelayed()
+	// Discard removes an entry, and waits neither for the delayed writes nor for slaves.
+	Discard(key string)
 	// MayStoreDetails reports whether the next write may have details. That is false only if they have used up their
 	// share in a cache from which the master cannot remove them.
 	MayStoreDetails() bool

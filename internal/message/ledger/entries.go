@@ -25,7 +25,6 @@ var (
 func (l *Ledger) BeginPut(key string) (end func(), _ error) {
 	l.store.Lock()
 	defer l.store.Unlock()
-	l.savePromised()
 
 	// Another instance than the master refuses the put anyway, with the error that helps more.
 	r := l.load(key)

@@ -86,6 +86,8 @@ type Ledger struct {
 	archive Archive
 	// sharedWithSlaves says that an embedded program uses the ledger also while its instance is not master.
 	sharedWithSlaves atomic.Bool
+	// hasPromised says that the list promised is not empty, so that other writers rarely need the lock.
+	hasPromised atomic.Bool
 	// rehearses says that each delivery is asked to rehearse a takeover.
 	rehearses atomic.Bool
 	// hasQuorum says that a commit needs a quorum; see [Ledger.SetQuorum].
@@ -107,6 +109,7 @@ type Ledger struct {
 	resumers     map[string]int          // how many sessions run Resume for each workflow
 	stopping     bool                    // whether a planned stop has begun
 	unsaved      []delayedSave           // the changes that saveSoon has delayed, the oldest first
+	promised     []*reservation          // those among them for which promiseRoom was true
 	isSaveTimed  bool                    // whether a timer will call saveDue
 	room         room                    // the bodies of replies and the failed records that may be dropped first
 	endedUnseen  map[string]uint64       // by key, the term in which Resume has ended an unseen message

@@ -44,17 +44,42 @@ func (l *Ledger) promiseRoom(r *reservation) bool {
 	}
 
 	r.Overdraws = true
+	l.promised = append(l.promised, r)
+	l.hasPromised.Store(true)
 	return true
 }
 
-// savePromised writes the results that promiseRoom has let wait. It runs before a message or a put begins, because a
-// handler may have derived that from a result. The log then has the result first.
+// SavePromised writes the results that wait for the next write of their record. It has to run before a program's other
+// changes, because a handler may have derived those from a result. The log then has the result first.
+func (l *Ledger) SavePromised() {
+	if !l.hasPromised.Load() {
+		return
+	}
+
+	l.store.Lock()
+	defer l.store.Unlock()
+	l.savePromised()
+}
+
+// savePromised is SavePromised for a caller that holds the store's lock.
 func (l *Ledger) savePromised() {
-	for _, d := range l.unsaved {
-		if r := d.reservation; r.Overdraws && l.reservations[r.Key] == r {
+	for _, r := range l.promised {
+		if !l.isPromiseOver(r) {
 			_ = l.save(r) // The next call that needs the write gets the error too.
 		}
 	}
+	l.forgetPastPromises()
+}
+
+// isPromiseOver reports whether a record of l.promised has been written or released.
+func (l *Ledger) isPromiseOver(r *reservation) bool {
+	return !r.Overdraws || l.reservations[r.Key] != r
+}
+
+// forgetPastPromises shortens l.promised to the records that still wait.
+func (l *Ledger) forgetPastPromises() {
+	l.promised = slices.DeleteFunc(l.promised, l.isPromiseOver)
+	l.hasPromised.Store(len(l.promised) > 0)
 }
 
 // saveOrShare saves a change that is committed with whatever follows it. Each write contains the whole record, so the
@@ -96,4 +121,5 @@ func (l *Ledger) saveOldest(n int) {
 		}
 	}
 	l.unsaved = slices.Delete(l.unsaved, 0, n)
+	l.forgetPastPromises()
 }

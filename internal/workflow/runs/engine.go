@@ -156,6 +156,9 @@ func (e *Engine) awaitTerm(ctx context.Context) (*term, error) {
 	}
 }
 
+// writeDelayed runs before a caller's change of a run, which a handler may have derived from the result of an effect.
+func (e *Engine) writeDelayed() { e.store.named.Amender().WriteDelayed() }
+
 // Start stores a run unless it exists, and returns once it is committed.
 func (e *Engine) Start(ctx context.Context, r flowapi.Run) error {
 	if len(r.Input) == 0 {
@@ -183,6 +186,7 @@ func (e *Engine) Start(ctx context.Context, r flowapi.Run) error {
 		return e.cfg.toAPIError(err)
 	}
 
+	e.writeDelayed()
 	t.mu.Lock()
 	err = t.start(r)
 	t.mu.Unlock()

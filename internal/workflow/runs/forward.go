@@ -125,6 +125,7 @@ func (e *Engine) serve(ctx context.Context, r request) (err error) {
 		}
 	}
 
+	e.writeDelayed()
 	t.mu.Lock()
 	if r.Start != nil {
 		err = t.start(*r.Start)

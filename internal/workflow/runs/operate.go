@@ -142,6 +142,7 @@ func (e *Engine) operate(ctx context.Context, n flowapi.Run, change func(*term, 
 	}
 
 	var changed *run
+	e.writeDelayed()
 	t.mu.Lock()
 	rec, err := t.newestRecord(keyOf(n))
 	switch {
