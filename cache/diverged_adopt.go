@@ -237,7 +237,8 @@ func (c *divergedAdopter) logDiverged(all []*divergedEntry) {
 		// since, or if it does not fit. It is then logged as finished, so that it can be evicted. The last two cases
 		// may lose work, unless the archive shows that the work is done.
 		isUnfinished := o.inFlight && !c.wasCompleted(t, o)
-		if isUnfinished && (c.wasNeverAcknowledged(t, o) || c.mayHaveCompleted(t, o) || c.lacksRoomToRevive(t, o)) {
+		mustNotResume := isUnfinished && (c.wasNeverAcknowledged(t, o) || c.mayHaveCompleted(t, o))
+		if mustNotResume || (isUnfinished && c.lacksRoomToRevive(t, o)) {
 			o.inFlight = false
 			_, outcome := c.archivedSinceFork(o)
 			o.isLost = !c.wasNeverAcknowledged(t, o) && !o.isUnacknowledged && !c.isCompletion(outcome)

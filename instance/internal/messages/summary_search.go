@@ -19,7 +19,8 @@ type searchIndex struct {
 
 // add notes the message m, which has this place in its block.
 func (x *searchIndex) add(place byte, m *kinds.Entry, hasLabels bool) {
-	hasOtherText := hasLabels || m.Error != "" || m.FailedStep != "" || m.ID != m.Cached.Key
+	hasFailure := m.Error != "" || m.FailedStep != ""
+	hasOtherText := hasLabels || hasFailure || m.ID != m.Cached.Key
 	if hasOtherText || !m.IsMessage() || !m.HasSucceededAtOnce() {
 		x.others = append(x.others, place)
 		return

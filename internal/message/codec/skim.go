@@ -43,6 +43,7 @@ func (m *Envelope) skim(b []byte) bool {
 func (m *Envelope) skimTagged(r *reader) {
 	for last := uint8(0); len(r.rest) > 0 && r.rest[0] > last && r.rest[0] <= traceTag; {
 		last = r.bytes(1)[0]
+
 		switch last {
 		case digestsTag, doneByTag, repeatedTag, parcelsTag:
 			r.skipTexts(r.count())

@@ -40,6 +40,7 @@ func (s *spentTime) add(e *Event, at int64) {
 	default:
 		return
 	}
+
 	s.waitsSince = at
 }
 
