@@ -216,6 +216,10 @@ func (l *Lab) ended(p point, o *orphan) bool {
 			return false
 		}
 		op := l.ops[string(x.value)]
+		wasWritten := op != nil && op.wrote != nil
+		if wasWritten && !x.inFlight && p.contains(point{op.wrote, op.n}) {
+			return true // Another master had only applied a write that this log has itself.
+		}
 		return p.contains(point{x.wrote, x.n}) || op != nil && slices.ContainsFunc(op.again, p.contains) || p.settled(&x)
 	})
 }
