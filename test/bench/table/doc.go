@@ -2,6 +2,7 @@
 //
 //	make bench-table
 //
-// docs/benchmarks.md has the method and the options. To add a row, name it in rows_test.go, and add its work to the
-// programs of both sides. They are in internal and testdata, and package turn describes what they answer.
+// docs/benchmarks.md has the method, and CONTRIBUTING.md the options. To add a row, name it in rows_test.go, and add
+// its work to the programs of both sides. They are in internal and testdata, and package turn describes what they
+// answer.
 package table
