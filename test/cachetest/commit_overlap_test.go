@@ -76,3 +76,26 @@ func TestCommitsOfSeveralCallersOverlap(t *testing.T) {
 		})
 	}
 }
+
+// A slave that reconnects may have all records already, and then receives nothing that it could acknowledge.
+func TestCommitWaitsForNoPingAfterAReset(t *testing.T) {
+	const (
+		roundTrip = time.Millisecond
+		limit     = time.Second
+	)
+
+	for after := time.Duration(0); after < 2*roundTrip; after += roundTrip / 4 {
+		withQuietCluster(t, Link{Delay: roundTrip / 2}, roundTrip/5, func(t *testing.T, m *commitModel) {
+			reset := time.AfterFunc(after, func() {
+				for _, slave := range m.members[1:] {
+					m.fabric.Reset(m.master.name, slave.name)
+				}
+			})
+			defer reset.Stop()
+
+			if took := m.timeCommit(0, 100); took >= limit {
+				t.Errorf("a put takes %v with a reset after %v, want less than %v", took, after, limit)
+			}
+		}, withoutPings)
+	}
+}
