@@ -72,6 +72,12 @@ func (n amender) WriteDelayed() {
 	}
 }
 
+// Write implements [cachetypes.Amender].
+func (n amender) Write(ctx context.Context, key string, value []byte, inFlight bool) (Pos, error) {
+	at, _, err := n.write(ctx, &putRequest{key: key, value: value, inFlight: inFlight})
+	return at, err
+}
+
 // Discard implements [cachetypes.Amender].
 func (n amender) Discard(key string) {
 	ctx, cancel := context.WithCancel(context.Background())

@@ -28,7 +28,7 @@ func (s *ledgerStore) AcknowledgeEnded(workflow string) error {
 		return err
 	}
 
-	_, err = s.mirror.named.Write(context.Background(), note.ID, value, false)
+	_, err = s.mirror.amender.Write(context.Background(), note.ID, value, false)
 	return err
 }
 

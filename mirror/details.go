@@ -30,7 +30,7 @@ func (m *Mirror) write(msg *codec.Envelope) (cache.Pos, error) {
 	if err := m.encode(msg); err != nil {
 		return cache.Pos{}, err
 	}
-	return m.named.Write(context.Background(), msg.ID, m.buf, msg.StaysInFlight())
+	return m.amender.Write(context.Background(), msg.ID, m.buf, msg.StaysInFlight())
 }
 
 // encode encodes a message into m.buf. If it is too large for the cache, encode drops the fields that it can do

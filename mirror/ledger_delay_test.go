@@ -60,7 +60,7 @@ func (n *tinyNode) hasResultOfCharge() bool {
 
 // writeFiller writes an entry in flight, and reports whether the cache had the memory for it.
 func (n *tinyNode) writeFiller(key string, size int) bool {
-	_, err := n.mirror.named.Write(n.t.Context(), key, make([]byte, size), true)
+	_, err := n.mirror.amender.Write(n.t.Context(), key, make([]byte, size), true)
 	if !errors.Is(err, cache.ErrNoMemory) {
 		succeeds(n.t, err)
 	}
@@ -171,6 +171,10 @@ func TestDelayedResultIsWrittenBeforeWorkThatMayBeDerivedFromIt(t *testing.T) {
 		"an inner message": func(n *tinyNode) { n.deliver(call.Begin{Delivery: 1, Workflow: "rows", Message: "r-1"}) },
 		"a reported message": func(n *tinyNode) {
 			n.session.Post(&call.BeginReport{Delivery: 1, Workflow: "rows", Message: "r-1"})
+		},
+		"a write that does not wait": func(n *tinyNode) {
+			_, err := n.mirror.named.Write(n.t.Context(), "receipt", nil, false)
+			succeeds(n.t, err)
 		},
 		"a put":     func(n *tinyNode) { succeeds(n.t, n.mirror.named.Put(n.t.Context(), "receipt", nil)) },
 		"a swap":    func(n *tinyNode) { succeeds(n.t, n.mirror.named.Swap(n.t.Context(), "receipt", nil, nil)) },

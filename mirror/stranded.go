@@ -72,7 +72,7 @@ func (m *Mirror) restoreStranded() {
 			continue
 		}
 
-		if _, err := m.named.Write(context.Background(), id, value, false); err == nil {
+		if _, err := m.amender.Write(context.Background(), id, value, false); err == nil {
 			restored[id] = true
 			m.ledger.Reindex(id)
 		}

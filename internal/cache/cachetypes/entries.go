@@ -1,5 +1,7 @@
 package cachetypes
 
+import "context"
+
 // PartPrefix begins the keys of entries that belong to another entry, such as the pages of a long journal. They are not
 // separate units of work, so cache.NamedStatus counts them separately.
 const PartPrefix = "flow-part/"
@@ -27,11 +29,13 @@ type Amender interface {
 	// commits on disk, with which the cache delays such writes too. The message also has to have room to grow by so
 	// many bytes, and to be amendable in case another writer takes that room.
 	MayDelay(id string, growth int) bool
-	// SetDelayedWriter sets the function that makes the writes which MayDelay has permitted. Each put, swap and removal
-	// calls it first, without the cache's lock.
+	// SetDelayedWriter sets the function that makes the writes which MayDelay has permitted. Each method of cache.Named
+	// that changes an entry calls it first, without the cache's lock.
 	SetDelayedWriter(write func())
 	// WriteDelayed calls that function, if there is one.
 	WriteDelayed()
+	// Write is like cache.Named.Write, but does not call that function. So the caller may hold the ledger's lock.
+	Write(ctx context.Context, key string, value []byte, inFlight bool) (Pos, error)
 	// Discard removes an entry, and waits neither for the delayed writes nor for slaves.
 	Discard(key string)
 	// MayStoreDetails reports whether the next write may have details. That is false only if they have used up their

@@ -83,7 +83,7 @@ func New(cfg Config) *Engine {
 		return envelope, err == nil
 	}
 
-	s := store{named, get, named.Write, cfg.Cache.HeldOrAlone, cfg.Cache.Archive()}
+	s := store{named, get, named.Amender().Write, cfg.Cache.HeldOrAlone, cfg.Cache.Archive()}
 	e := &Engine{cfg: cfg, store: s}
 	named.Amender().SetOwner(true, runOwner{e})
 	return e
