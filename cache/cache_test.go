@@ -326,36 +326,37 @@ func TestFullEventQueueAcceptsOnlyTheEventsOfTheElection(t *testing.T) {
 
 // A stream stays open during a rotation of keys for as long as its key is accepted.
 func TestRotation(t *testing.T) {
-	system.MostlyWaits(t)
-	keyed := func(cfg *Config) { cfg.Keys = [][32]byte{keyA} }
-	master, slave := start(t, "a", keyed), start(t, "b", keyed)
-	master.promote(1)
-	slave.Follow(master.term(1), master.Addr())
+	simulate(t, func(t *testing.T, sim *simulation) {
+		keyed := func(cfg *Config) { cfg.Keys = [][32]byte{keyA} }
+		master, slave := sim.start("a", keyed), sim.start("b", keyed)
+		master.promote(1)
+		slave.Follow(master.term(1), master.Addr())
 
-	streamsOpened := func(n int) func() bool {
-		return func() bool { return slave.countEvents(EventConnected) == n && master.countEvents(EventInStep) == n }
-	}
-	await(t, "the slave is in sync", streamsOpened(1))
+		streamsOpened := func(n int) func() bool {
+			return func() bool { return slave.countEvents(EventConnected) == n && master.countEvents(EventInStep) == n }
+		}
+		await(t, "the slave is in sync", streamsOpened(1))
 
-	// Both instances first accept key B, and then prefer it.
-	for _, step := range []struct {
-		of   *instance
-		keys [][32]byte
-	}{{master, [][32]byte{keyA, keyB}}, {slave, [][32]byte{keyA, keyB}}, {master, [][32]byte{keyB, keyA}},
-		{slave, [][32]byte{keyB, keyA}}} {
-		if err := step.of.SetKeys(step.keys); err != nil {
+		// Both instances first accept key B, and then prefer it.
+		for _, step := range []struct {
+			of   *instance
+			keys [][32]byte
+		}{{master, [][32]byte{keyA, keyB}}, {slave, [][32]byte{keyA, keyB}}, {master, [][32]byte{keyB, keyA}},
+			{slave, [][32]byte{keyB, keyA}}} {
+			if err := step.of.SetKeys(step.keys); err != nil {
+				t.Fatal(err)
+			}
+			master.put("key", "v")
+			awaitSameCopy(t, master, slave)
+		}
+		if !streamsOpened(1)() {
+			t.Error("a stream ended whose key is accepted")
+		}
+
+		// The master drops key A, with which the stream was opened.
+		if err := master.SetKeys([][32]byte{keyB}); err != nil {
 			t.Fatal(err)
 		}
-		master.put("key", "v")
-		awaitSameCopy(t, master, slave)
-	}
-	if !streamsOpened(1)() {
-		t.Error("a stream ended whose key is accepted")
-	}
-
-	// The master drops key A, with which the stream was opened.
-	if err := master.SetKeys([][32]byte{keyB}); err != nil {
-		t.Fatal(err)
-	}
-	await(t, "the stream is opened anew", streamsOpened(2))
+		await(t, "the stream is opened anew", streamsOpened(2))
+	})
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
-	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // Two masters work during a partition. Afterwards the deposed master's entries in flight are restored on the other one,
@@ -264,7 +263,6 @@ func checkRevived(t *testing.T, entries, size int, want ...string) {
 // Diverged work is restored only if its writer may have acted on it. Work whose writer waited for a commit in vain is
 // only listed. The writer of a run waits even in an asynchronous cache.
 func TestUnacknowledgedWorkIsOnlyListed(t *testing.T) {
-	system.MostlyWaits(t)
 	async := func(cfg *Config) { cfg.Quorum, cfg.Format.RunPrefix = true, "run/" }
 	for name, tt := range map[string]struct {
 		config func(*Config)
@@ -275,8 +273,8 @@ func TestUnacknowledgedWorkIsOnlyListed(t *testing.T) {
 		"asynchronous": {async, withVoters(), []string{"k=a*"}},
 		"committed":    {byQuorum, alone(), []string{"k=a*", "run/1=a*"}},
 	} {
-		t.Run(name, func(t *testing.T) {
-			a, b := start(t, "a", tt.config), start(t, "b", tt.config)
+		runSimulated(t, name, func(t *testing.T, sim *simulation) {
+			a, b := sim.start("a", tt.config), sim.start("b", tt.config)
 			a.promote(1)
 			a.lead(1, b)
 

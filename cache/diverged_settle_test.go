@@ -128,9 +128,9 @@ func TestDivergedChangeIsAppliedOrReported(t *testing.T) {
 // Both masters write the same key. A master whose lease has ended acknowledges nothing, so its write is no loss.
 func TestConflictIsALossOnlyIfTheWriteWasAcknowledged(t *testing.T) {
 	for lease, wantReport := range map[time.Duration]string{math.MaxInt64: `the key "shared"`, 0: ""} {
-		t.Run(fmt.Sprint("lease=", lease), func(t *testing.T) {
-			deposed := start(t, "a", synchronous)
-			master := start(t, "b", synchronous)
+		runSimulated(t, fmt.Sprint("lease=", lease), func(t *testing.T, sim *simulation) {
+			deposed := sim.start("a", synchronous)
+			master := sim.start("b", synchronous)
 			deposed.promote(1)
 			deposed.lead(1, master)
 			awaitSameCopy(t, deposed, master)

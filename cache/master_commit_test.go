@@ -7,36 +7,35 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // A put is committed by the ack of a present voter. The ack of any other slave in sync does not count.
 func TestOnlyVotersCount(t *testing.T) {
-	system.MostlyWaits(t)
-	master, voter, spare := start(t, "a", byQuorum), start(t, "b", byQuorum), start(t, "d", byQuorum)
-	master.SetVoters(withVoters(voter))
-	master.promote(1)
+	simulate(t, func(t *testing.T, sim *simulation) {
+		master, voter, spare := sim.start("a", byQuorum), sim.start("b", byQuorum), sim.start("d", byQuorum)
+		master.SetVoters(withVoters(voter))
+		master.promote(1)
 
-	master.lead(1, spare)
-	put := master.pendingPut("k", "v")
-	master.awaitAck(spare)
-	master.wantUncommitted("only a spare has it")
-	master.lead(1, voter)
-	awaitResult(t, put, nil)
+		master.lead(1, spare)
+		put := master.pendingPut("k", "v")
+		master.awaitAck(spare)
+		master.wantUncommitted("only a spare has it")
+		master.lead(1, voter)
+		awaitResult(t, put, nil)
 
-	// The two slaves swap their roles, and the new voter disconnects.
-	swapped := withVoters(spare)
-	swapped.Seq = 2
-	master.SetVoters(swapped)
-	spare.Release()
-	await(t, "the new voter is out of sync", func() bool { return master.countEvents(EventOutOfStep) > 0 })
+		// The two slaves swap their roles, and the new voter disconnects.
+		swapped := withVoters(spare)
+		swapped.Seq = 2
+		master.SetVoters(swapped)
+		spare.Release()
+		await(t, "the new voter is out of sync", func() bool { return master.countEvents(EventOutOfStep) > 0 })
 
-	put = master.pendingPut("k", "w")
-	master.awaitAck(voter)
-	master.wantUncommitted("only a former voter has it")
-	master.lead(1, spare)
-	awaitResult(t, put, nil)
+		put = master.pendingPut("k", "w")
+		master.awaitAck(voter)
+		master.wantUncommitted("only a former voter has it")
+		master.lead(1, spare)
+		awaitResult(t, put, nil)
+	})
 }
 
 // A master without slaves commits only if its own and its borrowed votes are a quorum, or its term was forced.
@@ -114,31 +113,32 @@ func TestOnlyRecordsOfTheOwnTermCommit(t *testing.T) {
 
 // The election changes the voters, borrows votes and returns them by what Commits reports.
 func TestCommitsReport(t *testing.T) {
-	system.MostlyWaits(t)
-	master, slave := start(t, "a", byQuorum), start(t, "b", byQuorum)
-	master.SetVoters(withVoters(slave))
-	master.promote(1)
+	simulate(t, func(t *testing.T, sim *simulation) {
+		master, slave := sim.start("a", byQuorum), sim.start("b", byQuorum)
+		master.SetVoters(withVoters(slave))
+		master.promote(1)
 
-	// Without a slave the commits lag, but nobody waits for them.
-	await(t, "the copies lag", func() bool { return master.Commits().Lagging })
-	if c := master.Commits(); c.Needed || c.Seq != 1 || !slices.Equal(c.Complete, []InstanceID{master.Instance()}) {
-		t.Errorf("without a slave and a caller: %+v, want Seq 1, no votes needed, and only the master complete", c)
-	}
+		// Without a slave the commits lag, but nobody waits for them.
+		await(t, "the copies lag", func() bool { return master.Commits().Lagging })
+		if c := master.Commits(); c.Needed || c.Seq != 1 || !slices.Equal(c.Complete, []InstanceID{master.Instance()}) {
+			t.Errorf("without a slave and a caller: %+v, want Seq 1, no votes needed, and only the master complete", c)
+		}
 
-	// A waiting put makes the master need votes, until the slave connects.
-	put := master.pendingPut("k", "v")
-	await(t, "votes are needed", func() bool { return master.Commits().Needed })
-	master.lead(1, slave)
-	awaitResult(t, put, nil)
-	await(t, "the copies keep up", func() bool {
-		c := master.Commits()
-		return !c.Lagging && !c.Needed && slices.Contains(c.Complete, slave.Instance())
+		// A waiting put makes the master need votes, until the slave connects.
+		put := master.pendingPut("k", "v")
+		await(t, "votes are needed", func() bool { return master.Commits().Needed })
+		master.lead(1, slave)
+		awaitResult(t, put, nil)
+		await(t, "the copies keep up", func() bool {
+			c := master.Commits()
+			return !c.Lagging && !c.Needed && slices.Contains(c.Complete, slave.Instance())
+		})
+
+		master.Release()
+		if c := master.Commits(); c.Seq != 0 {
+			t.Errorf("after the term: %+v, want nothing", c)
+		}
 	})
-
-	master.Release()
-	if c := master.Commits(); c.Seq != 0 {
-		t.Errorf("after the term: %+v, want nothing", c)
-	}
 }
 
 // A master that commits with borrowed votes may have the only copy. So a put waits for its disk, even without
@@ -156,19 +156,20 @@ func TestLentVotesCountForTheDisk(t *testing.T) {
 // A master borrows votes for a read, but not for AwaitSlaves. A loan keeps the other copy from taking over, so work
 // that does not read the cache must not cause one.
 func TestOnlyReadersBorrow(t *testing.T) {
-	system.MostlyWaits(t)
-	a := start(t, "a", byQuorum)
-	a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1})
-	a.promote(1)
+	simulate(t, func(t *testing.T, sim *simulation) {
+		a := sim.start("a", byQuorum)
+		a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1})
+		a.promote(1)
 
-	if err := a.AwaitSlaves(t.Context()); !errors.Is(err, ErrNoReplica) || a.Commits().Needed {
-		t.Fatalf("AwaitSlaves = %v with %+v, want ErrNoReplica and no votes needed", err, a.Commits())
-	}
+		if err := a.AwaitSlaves(t.Context()); !errors.Is(err, ErrNoReplica) || a.Commits().Needed {
+			t.Fatalf("AwaitSlaves = %v with %+v, want ErrNoReplica and no votes needed", err, a.Commits())
+		}
 
-	read := a.waiting(a.AwaitTerm)
-	await(t, "the votes are needed", func() bool { return a.Commits().Needed })
-	a.SetVoters(Voters{Seq: 2, Quorum: 2, Own: 1, Lent: 1, Lendable: 1})
-	awaitResult(t, read, nil)
+		read := a.waiting(a.AwaitTerm)
+		await(t, "the votes are needed", func() bool { return a.Commits().Needed })
+		a.SetVoters(Voters{Seq: 2, Quorum: 2, Own: 1, Lent: 1, Lendable: 1})
+		awaitResult(t, read, nil)
+	})
 }
 
 // A swap reports a mismatch only after the master's term is committed. Until then, the value that it has found may be a

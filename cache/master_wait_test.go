@@ -135,36 +135,37 @@ func TestMinInStep(t *testing.T) {
 // One of two slaves stops. Synchronous puts go on with the other one, which receives the new list of the slaves in
 // sync.
 func TestASlaveThatIsLostIsLeftOut(t *testing.T) {
-	system.MostlyWaits(t)
-	master := start(t, "a", synchronous)
-	lost, remaining := start(t, "b", synchronous), start(t, "c", synchronous)
-	master.promote(1)
-	lost.Follow(master.term(1), master.Addr())
-	remaining.Follow(master.term(1), master.Addr())
-	await(t, "both in sync", func() bool { return master.countEvents(EventInStep) == 2 })
+	simulate(t, func(t *testing.T, sim *simulation) {
+		master := sim.start("a", synchronous)
+		lost, remaining := sim.start("b", synchronous), sim.start("c", synchronous)
+		master.promote(1)
+		lost.Follow(master.term(1), master.Addr())
+		remaining.Follow(master.term(1), master.Addr())
+		await(t, "both in sync", func() bool { return master.countEvents(EventInStep) == 2 })
 
-	lost.stop()
-	master.put("k", "v")
-	if _, ok := remaining.named().Get("k"); !ok {
-		t.Fatal("the remaining slave lacks an acknowledged put")
-	}
+		lost.stop()
+		master.put("k", "v")
+		if _, ok := remaining.named().Get("k"); !ok {
+			t.Fatal("the remaining slave lacks an acknowledged put")
+		}
 
-	await(t, "the lost slave is out of sync", func() bool { return master.countEvents(EventOutOfStep) == 1 })
-	master.put("l", "v")
-	await(t, "the remaining slave has the new list", func() bool {
-		_, sync, sureUntil := remaining.Standing()
-		return sync && sureUntil > remaining.cfg.Now()
-	})
+		await(t, "the lost slave is out of sync", func() bool { return master.countEvents(EventOutOfStep) == 1 })
+		master.put("l", "v")
+		await(t, "the remaining slave has the new list", func() bool {
+			_, sync, sureUntil := remaining.Standing()
+			return sync && sureUntil > remaining.cfg.Now()
+		})
 
-	remaining.withReplica(func(r *replica) {
-		if len(r.inSync) != 1 || r.inSync[0] != remaining.Instance() {
-			t.Fatalf("slaves in sync = %v, want only the remaining one", r.inSync)
+		remaining.withReplica(func(r *replica) {
+			if len(r.inSync) != 1 || r.inSync[0] != remaining.Instance() {
+				t.Fatalf("slaves in sync = %v, want only the remaining one", r.inSync)
+			}
+		})
+
+		if _, _, sureUntil := master.Standing(); sureUntil != 0 {
+			t.Fatal("a master is surely in sync with itself")
 		}
 	})
-
-	if _, _, sureUntil := master.Standing(); sureUntil != 0 {
-		t.Fatal("a master is surely in sync with itself")
-	}
 }
 
 // A deposed master's waiting puts fail, they do not hang.
@@ -797,29 +798,30 @@ func TestHoldWithoutSlaves(t *testing.T) {
 
 // In an asynchronous cache only a fence makes the master borrow votes.
 func TestHeldNeedsALoan(t *testing.T) {
-	system.MostlyWaits(t)
-	a := start(t, "a", func(cfg *Config) {
-		cfg.Quorum = true
-		cfg.SocketTimeout = 20 * time.Millisecond
+	simulate(t, func(t *testing.T, sim *simulation) {
+		a := sim.start("a", func(cfg *Config) {
+			cfg.Quorum = true
+			cfg.SocketTimeout = 20 * time.Millisecond
+		})
+		a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1})
+		a.promote(1)
+		await(t, "the copies lag", func() bool { return a.Commits().Lagging })
+
+		a.put("k", "v")
+		a.dropSilentSlaves()
+		if a.Commits().Needed {
+			t.Error("the master needs a loan for an asynchronous put")
+		}
+
+		at := a.writeRecord()
+		held := a.waiting(func(ctx context.Context) error { return a.Held(ctx, at) })
+		if !a.Commits().Needed {
+			t.Error("the master needs no loan for a fence")
+		}
+
+		a.SetVoters(Voters{Seq: 2, Quorum: 2, Own: 1}) // the lender has fallen silent
+		awaitResult(t, held, ErrNoReplica)
 	})
-	a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1})
-	a.promote(1)
-	await(t, "the copies lag", func() bool { return a.Commits().Lagging })
-
-	a.put("k", "v")
-	a.dropSilentSlaves()
-	if a.Commits().Needed {
-		t.Error("the master needs a loan for an asynchronous put")
-	}
-
-	at := a.writeRecord()
-	held := a.waiting(func(ctx context.Context) error { return a.Held(ctx, at) })
-	if !a.Commits().Needed {
-		t.Error("the master needs no loan for a fence")
-	}
-
-	a.SetVoters(Voters{Seq: 2, Quorum: 2, Own: 1}) // the lender has fallen silent
-	awaitResult(t, held, ErrNoReplica)
 }
 
 // With a quorum, a slave in sync that has no vote cannot make a call of Held or HeldOrAlone succeed.

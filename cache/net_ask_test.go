@@ -11,27 +11,27 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
-	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // Ask skips a peer that has no answer, such as one of an earlier release.
 func TestAsk(t *testing.T) {
-	system.MostlyWaits(t)
-	a, _, _ := startThree(t, func(cfg *Config) {
-		if name := cfg.Name; name != "c" {
-			cfg.Answer = func(from netip.AddrPort, q cachetypes.Question) []byte {
-				return fmt.Appendf(nil, "%s got %s of %s from a peer: %v", name, q.Subject, q.Argument, from.IsValid())
+	simulate(t, func(t *testing.T, sim *simulation) {
+		a, _, _ := sim.startThree(func(cfg *Config) {
+			if name := cfg.Name; name != "c" {
+				cfg.Answer = func(from netip.AddrPort, q cachetypes.Question) []byte {
+					return fmt.Appendf(nil, "%s got %s of %s from a peer: %v", name, q.Subject, q.Argument, from.IsValid())
+				}
 			}
+		})
+
+		var answers []string
+		for answer := range a.Ask(t.Context(), cachetypes.Question{Subject: "page", Argument: "7"}) {
+			answers = append(answers, string(answer.Body))
+		}
+		if len(answers) != 1 || answers[0] != "b got page of 7 from a peer: true" {
+			t.Errorf("answers = %q, want only that of b", answers)
 		}
 	})
-
-	var answers []string
-	for answer := range a.Ask(t.Context(), cachetypes.Question{Subject: "page", Argument: "7"}) {
-		answers = append(answers, string(answer.Body))
-	}
-	if len(answers) != 1 || answers[0] != "b got page of 7 from a peer: true" {
-		t.Errorf("answers = %q, want only that of b", answers)
-	}
 }
 
 // Peer 2 answers, peer 3 sends records in place of an answer, and peer 4 refuses the connection.

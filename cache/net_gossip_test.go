@@ -394,19 +394,20 @@ func TestGossipMany(t *testing.T) {
 
 // A text from SetAbout reaches the existing members, cut to 200 bytes.
 func TestAbout(t *testing.T) {
-	system.MostlyWaits(t)
-	a, b, c := startThree(t, nil)
-	texts := map[string]string{"blue": "blue", strings.Repeat("x", 1000): strings.Repeat("x", 200)}
-	for text, want := range texts {
-		b.SetAbout(text)
-		await(t, "the others read it", func() bool {
-			return a.About(b.Instance()) == want && c.About(b.Instance()) == want
-		})
-	}
+	simulate(t, func(t *testing.T, sim *simulation) {
+		a, b, c := sim.startThree(nil)
+		texts := map[string]string{"blue": "blue", strings.Repeat("x", 1000): strings.Repeat("x", 200)}
+		for text, want := range texts {
+			b.SetAbout(text)
+			await(t, "the others read it", func() bool {
+				return a.About(b.Instance()) == want && c.About(b.Instance()) == want
+			})
+		}
 
-	if got := a.About(InstanceID{1}); got != "" {
-		t.Errorf("text of an unknown instance = %q, want none", got)
-	}
+		if got := a.About(InstanceID{1}); got != "" {
+			t.Errorf("text of an unknown instance = %q, want none", got)
+		}
+	})
 }
 
 // gossipGroup is a multicast group in memory.

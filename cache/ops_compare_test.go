@@ -67,45 +67,46 @@ func comparisonText(a *cachetypes.Comparison) string {
 
 // Compare finds equal copies equal, and otherwise lists each differing key with its version on each instance.
 func TestCompare(t *testing.T) {
-	system.MostlyWaits(t)
-	a, b, c := startThree(t, nil)
-	for i := range 1000 {
-		a.put(fmt.Sprintf("k%03d", i), "value")
-	}
-	awaitSameCopy(t, a, b, c)
-
-	for _, i := range []*instance{a, b, c} {
-		got := i.compare()
-		if len(got.Copies) != 3 || comparisonText(got) != "equal true" || got.Copies[0].Digest == "" ||
-			got.Copies[0].Entries != 1000 || got.Seq != a.Pos().N {
-			t.Fatalf("%s: comparison = %+v, want 3 equal copies of 1000 entries at %v", i.cfg.Name, got, a.Pos())
+	simulate(t, func(t *testing.T, sim *simulation) {
+		a, b, c := sim.startThree(nil)
+		for i := range 1000 {
+			a.put(fmt.Sprintf("k%03d", i), "value")
 		}
-	}
+		awaitSameCopy(t, a, b, c)
 
-	// The slaves' copies are altered without a record. An empty value removes the entry.
-	b.plant("k001", "other value")
-	b.plant("k002", "")
-	c.plant("k001", "")
-	c.plant("new", "x")
-	c.plant("k003", "VALUE") // of the same size
-
-	// In these texts "b11" is a value of 11 bytes on b, and "c-" is a missing entry on c.
-	for _, tt := range []struct {
-		asked *instance
-		want  string
-	}{
-		{a, "equal false; k001 a5 b11 c-; k002 a5 b- c5; k003 a5 b5 c5; new a- b- c1"},
-		{b, "equal false; k001 b11 a5 c-; k002 b- a5 c5; k003 b5 a5 c5; new b- a- c1"},
-	} {
-		if text := comparisonText(tt.asked.compare()); text != tt.want {
-			t.Errorf("%s: %s\nwant %s", tt.asked.cfg.Name, text, tt.want)
+		for _, i := range []*instance{a, b, c} {
+			got := i.compare()
+			if len(got.Copies) != 3 || comparisonText(got) != "equal true" || got.Copies[0].Digest == "" ||
+				got.Copies[0].Entries != 1000 || got.Seq != a.Pos().N {
+				t.Fatalf("%s: comparison = %+v, want 3 equal copies of 1000 entries at %v", i.cfg.Name, got, a.Pos())
+			}
 		}
-	}
 
-	i := slices.IndexFunc(a.compare().Differing, func(d cachetypes.Difference) bool { return d.Key == "k003" })
-	if d := a.compare().Differing[i]; d.Versions[1].Sum == d.Versions[2].Sum || d.Versions[1].Seq != d.Versions[2].Seq {
-		t.Errorf("difference = %+v, want the same record with different sums on b and c", d)
-	}
+		// The slaves' copies are altered without a record. An empty value removes the entry.
+		b.plant("k001", "other value")
+		b.plant("k002", "")
+		c.plant("k001", "")
+		c.plant("new", "x")
+		c.plant("k003", "VALUE") // of the same size
+
+		// In these texts "b11" is a value of 11 bytes on b, and "c-" is a missing entry on c.
+		for _, tt := range []struct {
+			asked *instance
+			want  string
+		}{
+			{a, "equal false; k001 a5 b11 c-; k002 a5 b- c5; k003 a5 b5 c5; new a- b- c1"},
+			{b, "equal false; k001 b11 a5 c-; k002 b- a5 c5; k003 b5 a5 c5; new b- a- c1"},
+		} {
+			if text := comparisonText(tt.asked.compare()); text != tt.want {
+				t.Errorf("%s: %s\nwant %s", tt.asked.cfg.Name, text, tt.want)
+			}
+		}
+
+		i := slices.IndexFunc(a.compare().Differing, func(d cachetypes.Difference) bool { return d.Key == "k003" })
+		if d := a.compare().Differing[i]; d.Versions[1].Sum == d.Versions[2].Sum || d.Versions[1].Seq != d.Versions[2].Seq {
+			t.Errorf("difference = %+v, want the same record with different sums on b and c", d)
+		}
+	})
 }
 
 // A comparison omits a dead instance whose restart has answered. It keeps one with the same name at another address.
@@ -157,18 +158,20 @@ func rememberFew(t *testing.T) {
 // different.
 func TestCompareMany(t *testing.T) {
 	rememberFew(t)
-	a, b, c := startThree(t, nil)
-	for i := range 10_000 { // more than one frame of numbers
-		a.put(fmt.Sprintf("k%04d", i), "value")
-	}
-	awaitSameCopy(t, a, b, c)
+	simulate(t, func(t *testing.T, sim *simulation) {
+		a, b, c := sim.startThree(nil)
+		for i := range 10_000 { // more than one frame of numbers
+			a.put(fmt.Sprintf("k%04d", i), "value")
+		}
+		awaitSameCopy(t, a, b, c)
 
-	b.plant("k0001", "other value")
+		b.plant("k0001", "other value")
 
-	// The text has the size of the value on each instance.
-	if got := comparisonText(a.compare()); got != "equal false; k0001 a5 b11 c5" {
-		t.Errorf("comparison = %.300s, want only k0001 to differ, on b", got)
-	}
+		// The text has the size of the value on each instance.
+		if got := comparisonText(a.compare()); got != "equal false; k0001 a5 b11 c5" {
+			t.Errorf("comparison = %.300s, want only k0001 to differ, on b", got)
+		}
+	})
 }
 
 // While the master writes, the copies are compared at a common record, and only lasting differences are reported.
@@ -278,22 +281,23 @@ func TestComparisonNamesThePeersFault(t *testing.T) {
 // Compare fails before there is a master. Later it notes that a peer which follows no master is at record 0, and does
 // not count that as a difference.
 func TestCompareNewcomer(t *testing.T) {
-	system.MostlyWaits(t)
-	master := start(t, "a", nil)
-	if _, err := master.named().Compare(t.Context()); err == nil || !strings.Contains(err.Error(), "no master") {
-		t.Errorf("Compare before the first master = %v, want an error that says so", err)
-	}
+	simulate(t, func(t *testing.T, sim *simulation) {
+		master := sim.start("a", nil)
+		if _, err := master.named().Compare(t.Context()); err == nil || !strings.Contains(err.Error(), "no master") {
+			t.Errorf("Compare before the first master = %v, want an error that says so", err)
+		}
 
-	master.promote(1)
-	newcomer := start(t, "b", func(cfg *Config) { cfg.Peers = []string{master.Addr().String()} })
-	await(t, "a sees b", func() bool { return master.Status().Members == 2 })
+		master.promote(1)
+		newcomer := sim.start("b", func(cfg *Config) { cfg.Peers = []string{master.Addr().String()} })
+		await(t, "a sees b", func() bool { return master.Status().Members == 2 })
 
-	if got := comparisonText(master.compare()); got != "equal true; b: its copy is at record 0" {
-		t.Errorf("comparison = %q, want it to be equal, with b at record 0", got)
-	}
-	if n := newcomer.Status().Counters.RefusedMalformed; n != 0 {
-		t.Errorf("b refused %d questions as malformed", n)
-	}
+		if got := comparisonText(master.compare()); got != "equal true; b: its copy is at record 0" {
+			t.Errorf("comparison = %q, want it to be equal, with b at record 0", got)
+		}
+		if n := newcomer.Status().Counters.RefusedMalformed; n != 0 {
+			t.Errorf("b refused %d questions as malformed", n)
+		}
+	})
 }
 
 func TestSearchForDifferencesSkipsACopyThatHasNotAnswered(t *testing.T) {

@@ -309,9 +309,55 @@ func gossipBubble(t *testing.T, test func(t *testing.T, n *gossipNet)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		test(t, newGossipNet())
-		c := memberlist.DefaultLANConfig()
-		time.Sleep(time.Duration(c.AwarenessMaxMultiplier) * c.ProbeInterval) // for the last probes, which memberlist leaves waiting
+		awaitLastProbes()
 	})
+}
+
+// awaitLastProbes lets the probes end that memberlist leaves waiting when it stops. It needs a synctest bubble.
+func awaitLastProbes() {
+	c := memberlist.DefaultLANConfig()
+	time.Sleep(time.Duration(c.AwarenessMaxMultiplier) * c.ProbeInterval)
+}
+
+// simulation runs instances in simulated time, on a network in memory. A test that keeps a goroutine busy cannot use
+// it, because the time passes only while all goroutines wait.
+type simulation struct {
+	t       *testing.T
+	network *gossipNet
+	began   time.Time
+}
+
+// simulate runs a test with a simulation of its own.
+func simulate(t *testing.T, test func(*testing.T, *simulation)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(awaitLastProbes) // This runs after the instances have stopped.
+		test(t, &simulation{t: t, network: newGossipNet(), began: time.Now()})
+	})
+}
+
+// runSimulated runs a subtest with a simulation of its own.
+func runSimulated(t *testing.T, name string, test func(*testing.T, *simulation)) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) { simulate(t, test) })
+}
+
+// attach gives a cache the simulated clock, and a host whose address depends on the first letter of the cache's name.
+func (s *simulation) attach(cfg *Config) {
+	cfg.Network = s.network.host(cfg.Name[0])
+	cfg.Now = func() time.Duration { return time.Hour + time.Since(s.began) }
+}
+
+// start is like the function [start].
+func (s *simulation) start(name string, change func(*Config)) *instance {
+	s.t.Helper()
+	return start(s.t, name, combined(s.attach, change))
+}
+
+// startThree is like the function [startThree].
+func (s *simulation) startThree(change func(*Config)) (a, b, c *instance) {
+	s.t.Helper()
+	return startThree(s.t, combined(s.attach, change))
 }
 
 // passTime lets time go by.

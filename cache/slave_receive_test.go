@@ -12,7 +12,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
-	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // scriptedPing returns a ping after the record last, with the two results of replica.digest and no commit point.
@@ -361,7 +360,6 @@ func TestLocalRemovalsOnlyOnASlaveCauseNoResync(t *testing.T) {
 // fetches the copy again.
 func TestADifferentCopyIsFetchedAnew(t *testing.T) {
 	const subtract, add = -1, 1
-	system.MostlyWaits(t)
 	for name, spoil := range map[string]func(*table, *entry){
 		"another number": func(x *table, e *entry) {
 			x.updateDigest(e, subtract)
@@ -385,8 +383,8 @@ func TestADifferentCopyIsFetchedAnew(t *testing.T) {
 		},
 		"an entry too few": func(x *table, e *entry) { x.remove(e) },
 	} {
-		t.Run(name, func(t *testing.T) {
-			master, slave := start(t, "a", synchronous), start(t, "b", synchronous)
+		runSimulated(t, name, func(t *testing.T, sim *simulation) {
+			master, slave := sim.start("a", synchronous), sim.start("b", synchronous)
 			master.promote(1)
 			slave.Follow(master.term(1), master.Addr())
 			master.put("k", "v")
