@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -20,35 +19,16 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
-	"github.com/interlok-ha/interlok-ha/internal/cache/fileio"
-	"github.com/interlok-ha/interlok-ha/test/effort"
 	"github.com/interlok-ha/interlok-ha/test/system"
+	"github.com/interlok-ha/interlok-ha/test/tempdir"
 )
 
 func TestMain(m *testing.M) {
 	if !system.Wanted() {
 		system.WaitTogether()
 	}
-	if !system.Wanted() && !effort.Thorough() {
-		defer keepTempDirsInMemory()()
-	}
+	defer tempdir.KeepInMemory()()
 	m.Run()
-}
-
-// keepTempDirsInMemory moves the folders of t.TempDir to a file system in memory, where a sync takes no time. It does
-// nothing if there is none with enough room, or if the user has chosen a place. The result removes the folders.
-func keepTempDirsInMemory() (remove func()) {
-	const memory, room = "/dev/shm", 1 << 30
-	if free, _ := fileio.FreeSpace(memory); free < room || os.Getenv("GOTMPDIR") != "" {
-		return func() {}
-	}
-
-	dir, err := os.MkdirTemp(memory, "cache")
-	if err != nil {
-		return func() {}
-	}
-	_ = os.Setenv("GOTMPDIR", dir) // The name and the value are valid.
-	return func() { _ = os.RemoveAll(dir) }
 }
 
 // These constants name the boolean arguments of frequent calls.

@@ -17,11 +17,18 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/test/effort"
 	"github.com/interlok-ha/interlok-ha/test/failovertest"
+	"github.com/interlok-ha/interlok-ha/test/tempdir"
 )
 
 var hours = flag.Float64("hours", effort.Count(0.1, 0.5), "virtual hours of the random test of managers")
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	removeTempDirs := tempdir.KeepInMemory()
+	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
+		removeTempDirs()
+		os.Exit(code)
+	}))
+}
 
 func TestCrashHandOverAndReturn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

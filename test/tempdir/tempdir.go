@@ -1,0 +1,33 @@
+// Package tempdir keeps the folders of t.TempDir in memory during a plain `go test`, so that syncs take no time. System
+// tests and thorough runs use the disk.
+package tempdir
+
+import (
+	"os"
+
+	"github.com/interlok-ha/interlok-ha/internal/cache/fileio"
+	"github.com/interlok-ha/interlok-ha/test/effort"
+	"github.com/interlok-ha/interlok-ha/test/system"
+)
+
+const (
+	memory = "/dev/shm"
+	room   = 1 << 30 // Containers often have only 64 MiB there, which some tests would fill.
+)
+
+// KeepInMemory is called by TestMain, and returns a function that removes the folders. It does nothing if the system
+// has no such file system with enough room, or if GOTMPDIR chooses another place.
+func KeepInMemory() (remove func()) {
+	isPlain := !system.Wanted() && !effort.Thorough()
+	if free, _ := fileio.FreeSpace(memory); !isPlain || free < room || os.Getenv("GOTMPDIR") != "" {
+		return func() {}
+	}
+
+	dir, err := os.MkdirTemp(memory, "interlok-ha-test")
+	if err != nil {
+		return func() {}
+	}
+	_ = os.Chmod(dir, 0o755)       // Some tests change their user.
+	_ = os.Setenv("GOTMPDIR", dir) // The name and the value are valid.
+	return func() { _ = os.RemoveAll(dir) }
+}
