@@ -74,6 +74,7 @@ func TestSynchronousPutIsHeldByAll(t *testing.T) {
 }
 
 func TestSnapshotToAJoinerWhileWritesGoOn(t *testing.T) {
+	t.Parallel()
 	small := func(cfg *Config) { cfg.RingBytes = 1 << 20 }
 	master, joiner := start(t, "a", small), start(t, "b", small)
 	master.promote(1)

@@ -194,19 +194,21 @@ func TestRelianceOutlastsACrash(t *testing.T) {
 
 // If the file "relied" cannot be created, a running instance tries again until it succeeds.
 func TestRelianceAfterAFullDisk(t *testing.T) {
-	dir := t.TempDir()
-	a := start(t, "a", func(cfg *Config) { cfg.Dir, cfg.SocketTimeout = dir, time.Minute })
+	simulate(t, func(t *testing.T, sim *simulation) {
+		dir := t.TempDir()
+		a := sim.start("a", func(cfg *Config) { cfg.Dir, cfg.SocketTimeout = dir, time.Minute })
 
-	name := filepath.Join(dir, reliedFileName)
-	if err := os.Mkdir(name, 0o700); err != nil { // the file cannot be created, not even by root
-		t.Fatal(err)
-	}
-	a.ensureReliedFile()
+		name := filepath.Join(dir, reliedFileName)
+		if err := os.Mkdir(name, 0o700); err != nil { // the file cannot be created, not even by root
+			t.Fatal(err)
+		}
+		a.ensureReliedFile()
 
-	if err := os.Remove(name); err != nil {
-		t.Fatal(err)
-	}
-	await(t, "the note is written", func() bool { _, err := os.Stat(name); return err == nil })
+		if err := os.Remove(name); err != nil {
+			t.Fatal(err)
+		}
+		await(t, "the note is written", func() bool { _, err := os.Stat(name); return err == nil })
+	})
 }
 
 // Without a quorum, Integrity.Relied is set once a fence has relied on a copy in memory. A graceful stop clears it,

@@ -324,9 +324,8 @@ func TestLostTerms(t *testing.T) {
 			a.pendingPut("k", "v")
 		}, 0},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
-			a, b := start(t, "a", tt.config), start(t, "b", tt.config)
+		runSimulated(t, tt.name, func(t *testing.T, sim *simulation) {
+			a, b := sim.start("a", tt.config), sim.start("b", tt.config)
 			a.promote(1)
 			a.SetVoters(alone())
 			a.lead(1, b)

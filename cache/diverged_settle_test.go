@@ -74,6 +74,7 @@ func (i *instance) lossReports() (details string) {
 }
 
 func TestDivergedChangeIsAppliedOrReported(t *testing.T) {
+	t.Parallel()
 	type entries = map[string]string
 	for name, tt := range map[string]struct {
 		deposed, master string
@@ -180,6 +181,7 @@ func threeMasters(t *testing.T, ofSecond, ofLast string) (master, second, last *
 }
 
 func TestLatestChangeOfSeveralFormerMastersWins(t *testing.T) {
+	t.Parallel()
 	type entries = map[string]string
 	for name, tt := range map[string]struct {
 		second, last string

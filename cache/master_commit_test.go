@@ -186,6 +186,7 @@ func TestSwapRefusalWaitsForTheTerm(t *testing.T) {
 
 // A read waits for a vote that the master could borrow. If that never comes, as when the witness hangs, the read fails.
 func TestReadGivesUpWithoutALoan(t *testing.T) {
+	t.Parallel()
 	a := start(t, "a", func(cfg *Config) {
 		byQuorum(cfg)
 		cfg.SocketTimeout = 5 * time.Millisecond

@@ -14,6 +14,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // A few large values can fill the log between two of the periodic checks, so each of them checks the slaves' lag.
@@ -593,6 +594,7 @@ func noise(r *rand.Rand, size int) []byte {
 
 // A message with a payload of 100 KiB that takes 200 steps costs a slave little more than the payload.
 func TestPayloadIsSentOnce(t *testing.T) {
+	t.Parallel()
 	for name, payload := range map[string]string{
 		"random": string(noise(rand.New(rand.NewPCG(1, 1)), 100<<10)), "uniform": strings.Repeat("x", 100<<10),
 	} {
@@ -603,7 +605,7 @@ func TestPayloadIsSentOnce(t *testing.T) {
 			await(t, "in sync", func() bool { return b.Status().Following.InStep })
 
 			messages, err := a.Named(DefaultName)
-			for step := 0; step < 200 && err == nil; step++ {
+			for step := 0; step < system.Count(40, 200) && err == nil; step++ {
 				err = messages.PutInFlight(t.Context(), "o-1",
 					fmt.Append(nil, "step ", step, payload, strings.Repeat("done ", step%30)))
 			}
@@ -614,7 +616,7 @@ func TestPayloadIsSentOnce(t *testing.T) {
 			await(t, "the same log", func() bool { return a.Pos() == b.Pos() })
 			awaitSameCopy(t, a, b)
 			if got := b.Status().Counters.BytesReceived; got > 1<<20 {
-				t.Errorf("the slave has received %d KiB, want less than 1 MiB of the 20 MiB in the log", got>>10)
+				t.Errorf("the slave has received %d KiB, want less than 1 MiB", got>>10)
 			}
 		})
 	}

@@ -13,6 +13,7 @@ import (
 // A walk in pages visits each lasting entry exactly once, although entries are added, removed and rewritten between the
 // pages.
 func TestWalkInParts(t *testing.T) {
+	t.Parallel()
 	const lasting, pageSize, changesPerPage = 5000, 700, 500
 	a := start(t, "a", func(cfg *Config) { cfg.Caches = []Spec{{Name: DefaultName, Eternal: true}} })
 	a.promote(1)

@@ -115,6 +115,7 @@ func TestMapWithMaxEntries(t *testing.T) {
 // An instance with a map and 200 messages restarts with a quarter of its memory. It drops messages first, so a map of
 // 300 entries stays whole. Without Evict, even a map of 800 entries does, although it exceeds the limit.
 func TestMapIsLoadedWhole(t *testing.T) {
+	t.Parallel()
 	for noEviction, entries := range map[bool]int{false: 300, true: 800} {
 		t.Run(fmt.Sprint("noEviction=", noEviction), func(t *testing.T) {
 			cfg := Config{Cluster: "test", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0"), Dir: t.TempDir()}

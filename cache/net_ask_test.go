@@ -19,7 +19,8 @@ func TestAsk(t *testing.T) {
 		a, _, _ := sim.startThree(func(cfg *Config) {
 			if name := cfg.Name; name != "c" {
 				cfg.Answer = func(from netip.AddrPort, q cachetypes.Question) []byte {
-					return fmt.Appendf(nil, "%s got %s of %s from a peer: %v", name, q.Subject, q.Argument, from.IsValid())
+					return fmt.Appendf(nil, "%s got %s of %s from a peer: %v",
+						name, q.Subject, q.Argument, from.IsValid())
 				}
 			}
 		})

@@ -131,6 +131,7 @@ func TestGossipDigest(t *testing.T) {
 // Members find each other again after a partition so long that memberlist has forgotten them, even without configured
 // peers.
 func TestGossipRejoin(t *testing.T) {
+	t.Parallel()
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		a := gossipStart(t, n.host(1), 1, nil)
 		b := gossipStart(t, n.host(2), 2, nil)
@@ -139,7 +140,7 @@ func TestGossipRejoin(t *testing.T) {
 		a.wantSees(2)
 
 		n.setCut(2, true)
-		passTime(time.Hour)
+		passTime(time.Duration(system.Count(10, 60)) * time.Minute)
 		a.wantSees()
 		b.wantSees()
 
@@ -200,15 +201,17 @@ func TestGossipPace(t *testing.T) {
 
 // After a member has joined its configured peer, it dials only for the periodic exchange of state.
 func TestGossipSettled(t *testing.T) {
+	t.Parallel()
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		a := gossipStart(t, n.host(1), 1, nil)
 		b := gossipStart(t, n.host(2), 2, gossipPeers("10.0.0.1:7000"))
 		passTime(2 * time.Second)
 
 		before := len(b.host.dials())
-		passTime(10 * time.Minute)
-		if got, most := len(b.host.dials())-before, int(10*time.Minute/pushPullInterval); got > most {
-			t.Errorf("dials in ten minutes = %d, want at most %d", got, most)
+		span := time.Duration(system.Count(2, 10)) * time.Minute
+		passTime(span)
+		if got, most := len(b.host.dials())-before, int(span/pushPullInterval); got > most {
+			t.Errorf("dials in %v = %d, want at most %d", span, got, most)
 		}
 
 		a.stop()
@@ -236,6 +239,7 @@ func TestGossipLearnAgain(t *testing.T) {
 
 // A member that has left gracefully is not dialled again, but one that has vanished is.
 func TestGossipGoodbye(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		name string
 		end  func(*gossipNode)
@@ -287,6 +291,7 @@ func TestGossipRestart(t *testing.T) {
 
 // Instances with different cluster names or keys do not become members of each other's gossip.
 func TestGossipForeign(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		name string
 		a, b func(*Config)
@@ -321,6 +326,7 @@ func TestGossipForeign(t *testing.T) {
 // No member is lost while keys are rotated in three rounds: accept both, use the new one, drop the old one. Key 0
 // stands for no key.
 func TestGossipRotation(t *testing.T) {
+	t.Parallel()
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		var all []*gossipNode
 		for i := range byte(3) {
@@ -486,6 +492,7 @@ func TestBeaconJoins(t *testing.T) {
 
 // Two instances find each other by beacons on real sockets.
 func TestBeaconOnLoopback(t *testing.T) {
+	system.Bulky(t)
 	gossipLeaks(t)
 	lo := ""
 	ifis, err := net.Interfaces()
@@ -599,6 +606,7 @@ func TestOnlyTheMastersDigestAtTheSamePositionCausesAResync(t *testing.T) {
 // The others find a member at its new address, and that takes longer if its goodbye is lost. If the member dies later,
 // they seek it at the new address.
 func TestGossipMove(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		name   string
 		cutOff time.Duration // how long the member is cut off after its move

@@ -21,6 +21,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // Silent connections are closed after the handshake's timeout, and do not keep a new connection out.
@@ -76,6 +77,7 @@ func TestPortSilence(t *testing.T) {
 // Gossip checks the key only after it has read a whole message. Its connections therefore count towards the limit of
 // unauthenticated connections until they end.
 func TestPortLimitsGossip(t *testing.T) {
+	t.Parallel()
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		node := gossipStart(t, n.host(1), 1, nil)
 		defer node.stop()
@@ -99,7 +101,7 @@ func TestPortLimitsGossip(t *testing.T) {
 			return size - int(ended.Load())
 		}
 
-		const many = 10 * secure.MaxUnauthenticated
+		many := system.Count(2, 10) * secure.MaxUnauthenticated
 		if open := crowd(many); open != secure.MaxUnauthenticated {
 			t.Errorf("%d of %d connections are open, want %d", open, many, secure.MaxUnauthenticated)
 		}
@@ -164,18 +166,20 @@ func (l failingListener) Accept() (net.Conn, error) {
 
 // Run outlasts temporary errors of Accept with few warnings, and returns a permanent error.
 func TestPortAcceptFails(t *testing.T) {
+	t.Parallel()
 	repeat := func(err error, n int) (list []error) {
 		for range n {
 			list = append(list, err)
 		}
 		return list
 	}
+	scale := system.Count(1, 10)
 	for _, tt := range []struct {
 		name      string
 		fails     []error
 		permanent bool
 	}{
-		{"no descriptors for long", repeat(syscall.EMFILE, 1000), false},
+		{"no descriptors for long", repeat(syscall.EMFILE, 100*scale), false},
 		{"aborted", repeat(syscall.ECONNABORTED, 3), false},
 		{"broken", repeat(syscall.EINVAL, 1000), true},
 		{"closed", []error{net.ErrClosed}, true},
@@ -205,7 +209,7 @@ func TestPortAcceptFails(t *testing.T) {
 				}
 
 				// When the errors are over, the port accepts connections again.
-				passTime(30 * time.Minute)
+				passTime(time.Duration(3*scale) * time.Minute)
 				conn, err := n.host(2).Dial(ctx, h.addr())
 				if err != nil {
 					t.Fatal(err)

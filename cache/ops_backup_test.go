@@ -148,9 +148,8 @@ func TestSlaveInSyncTakesBackups(t *testing.T) {
 		"only the slave would":     {asynchronous, synchronous},
 		"a slave without the role": {asynchronous, func(cfg *Config) { cfg.Follower = true }},
 	} {
-		t.Run(name, func(t *testing.T) {
-			system.MostlyWaits(t)
-			master, slave := start(t, "a", tt.master), start(t, "b", tt.slave)
+		runSimulated(t, name, func(t *testing.T, sim *simulation) {
+			master, slave := sim.start("a", tt.master), sim.start("b", tt.slave)
 			wantInSync := func(inSync bool, when string) {
 				t.Helper()
 				err := slave.Backup(t.Context(), io.Discard, 0)

@@ -103,7 +103,8 @@ func TestCompare(t *testing.T) {
 		}
 
 		i := slices.IndexFunc(a.compare().Differing, func(d cachetypes.Difference) bool { return d.Key == "k003" })
-		if d := a.compare().Differing[i]; d.Versions[1].Sum == d.Versions[2].Sum || d.Versions[1].Seq != d.Versions[2].Seq {
+		d := a.compare().Differing[i]
+		if d.Versions[1].Sum == d.Versions[2].Sum || d.Versions[1].Seq != d.Versions[2].Seq {
 			t.Errorf("difference = %+v, want the same record with different sums on b and c", d)
 		}
 	})
@@ -126,6 +127,7 @@ func TestCompareAfterRestart(t *testing.T) {
 
 // A stopping instance can end before its next round of gossip. Rounds have a random phase, so the test stops many.
 func TestCompareLeavesOutAPeerThatHasJustStopped(t *testing.T) {
+	t.Parallel()
 	for range 20 {
 		gossipBubble(t, func(t *testing.T, n *gossipNet) {
 			a := gossipStart(t, n.host(1), 1, nil)
@@ -188,8 +190,9 @@ func TestCompareManyUnderLoad(t *testing.T) {
 }
 
 func compareUnderLoad(t *testing.T) {
+	entries := system.Count(1000, 3000)
 	a, b, c := startThree(t, nil)
-	for i := range 3000 {
+	for i := range entries {
 		a.put(fmt.Sprintf("k%04d", i), "value")
 	}
 
@@ -197,7 +200,7 @@ func compareUnderLoad(t *testing.T) {
 	var load sync.WaitGroup
 	load.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
-			key := fmt.Sprintf("k%04d", 100+i*7%2900)
+			key := fmt.Sprintf("k%04d", 100+i*7%(entries-100))
 			if i%3 == 0 {
 				_ = a.named().Remove(ctx, key)
 			} else {

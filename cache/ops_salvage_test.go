@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 	"github.com/interlok-ha/interlok-ha/test/effort"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // Salvage finds nothing if the cluster's log contains the whole file, and everything if the two share no term.
@@ -48,9 +49,10 @@ func TestSalvage(t *testing.T) {
 // An entry and a message with one id are put and removed in each order, and the cluster's log ends after each step.
 // Wherever the message is stored, the lost changes turn what the cluster has into what the file has.
 func TestSalvageByIdentity(t *testing.T) {
+	t.Parallel()
 	const ofEntry, ofMessage = 0, 1
 	const steps = 4
-	for story := 0; story < 1<<(2*steps); story += effort.Count(7, 1) {
+	for story := 0; story < 1<<(2*steps); story += effort.Count(system.Count(19, 7), 1) {
 		a := openCache(t, func(cfg *Config) { asMaps(evictWhenFull)(cfg); cfg.Dir = t.TempDir() })
 		a.promote(1)
 

@@ -130,6 +130,18 @@ type gossipConn struct {
 
 func (c gossipConn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.remote) }
 
+// SetDeadline succeeds after the other end has closed, as on a socket. A pipe would return an error.
+func (c gossipConn) SetDeadline(t time.Time) error {
+	_ = c.Conn.SetDeadline(t)
+	return nil
+}
+
+// SetReadDeadline is like SetDeadline.
+func (c gossipConn) SetReadDeadline(t time.Time) error {
+	_ = c.Conn.SetReadDeadline(t)
+	return nil
+}
+
 type gossipListener struct{ *gossipHost }
 
 func (l gossipListener) Accept() (net.Conn, error) {

@@ -5,15 +5,18 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // TestIndex compares the index with a map over random additions and removals.
 func TestIndex(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		x, want := new(index), map[string]*entry{}
 		// There are few keys, so that the same ones are added and removed repeatedly.
 		key := rapid.Custom(func(t *rapid.T) string { return fmt.Sprint(rapid.IntRange(0, 2000).Draw(t, "key")) })
-		for range rapid.IntRange(1, 4000).Draw(t, "steps") {
+		for range rapid.IntRange(1, system.Count(1000, 4000)).Draw(t, "steps") {
 			k := key.Draw(t, "k")
 			if got := x.get(k); got != want[k] {
 				t.Fatalf("get %s: %v, want %v", k, got, want[k])

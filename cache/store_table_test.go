@@ -41,6 +41,7 @@ func TestEvictsTheLeastRecentlyUsed(t *testing.T) {
 // After random removals, reads and writes, a table evicts in the same order as a plain list of the least recently used
 // keys.
 func TestEvictsInOrder(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		limit := rapid.IntRange(1, 300).Draw(t, "most")
 		x := newTable(Spec{MaxEntries: limit, Eternal: true})

@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func TestListenOnePort(t *testing.T) {
@@ -29,7 +31,8 @@ func TestListenOnePort(t *testing.T) {
 
 // A number that is free for TCP and not for UDP is passed over.
 func TestListenBusy(t *testing.T) {
-	h := Host{Wait: 300 * time.Millisecond}
+	briefly := time.Duration(system.Count(30, 300)) * time.Millisecond
+	h := Host{Wait: briefly}
 	for _, network := range []string{"tcp", "udp"} {
 		l, p, err := h.Listen(netip.MustParseAddrPort("127.0.0.1:0"))
 		if err != nil {
@@ -61,7 +64,7 @@ func TestListenBusy(t *testing.T) {
 		}
 		l.Close()
 		p.Close()
-		h.Wait = 300 * time.Millisecond
+		h.Wait = briefly
 	}
 	if _, _, err := h.Listen(netip.MustParseAddrPort("192.0.2.1:0")); !errors.Is(err, syscall.EADDRNOTAVAIL) {
 		t.Errorf("an address of others: %v", err)

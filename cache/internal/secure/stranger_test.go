@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
-	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // stranger speaks TLS as either end does, but has no key.
@@ -33,7 +32,6 @@ func stranger(t testing.TB, conn net.Conn, server bool) *tls.Conn {
 // TestManInTheMiddle passes on every byte between two instances that share a
 // key, from one TLS connection to another. Neither believes him.
 func TestManInTheMiddle(t *testing.T) {
-	system.MostlyWaits(t)
 	g := newTestGuard(t, "c", keyA)
 	client, him := connected(t)
 	him2, server := connected(t)
@@ -49,7 +47,10 @@ func TestManInTheMiddle(t *testing.T) {
 	left, right := stranger(t, him, true), stranger(t, him2, false)
 	var wg sync.WaitGroup
 	wg.Go(func() { _, _ = io.Copy(right, left) })
-	wg.Go(func() { _, _ = io.Copy(left, right) })
+	wg.Go(func() {
+		_, _ = io.Copy(left, right)
+		_ = left.CloseWrite() // Otherwise the client waits for the rest of the reply until its timeout.
+	})
 	if err := <-serverErr; !errors.Is(err, ErrWrongKey) {
 		t.Errorf("the server says %v", err)
 	}
@@ -182,17 +183,18 @@ func (c *tap) sent() []byte {
 
 // TestSlowAnswer: from the first byte on, the other end has little time.
 func TestSlowAnswer(t *testing.T) {
-	system.MostlyWaits(t)
 	for _, say := range [][]byte{{FirstTLS, 3, 3, 1, 0, 0, 0}, append([]byte(noticeMagic), 1, 2, 3)} {
 		t.Run(string(say), func(t *testing.T) {
-			t.Parallel()
-			here, there := connected(t)
-			if _, err := there.Write(say); err != nil {
-				t.Error(err)
-			}
-			if _, err := dialled(newTestGuard(t, "c", keyA), here); !errors.Is(err, os.ErrDeadlineExceeded) {
-				t.Error(err)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				here, there := net.Pipe()
+				defer there.Close()
+				go func() { _, _ = io.Copy(io.Discard, there) }()
+				go func() { _, _ = there.Write(say) }()
+
+				if _, err := dialled(newTestGuard(t, "c", keyA), here); !errors.Is(err, os.ErrDeadlineExceeded) {
+					t.Error(err)
+				}
+			})
 		})
 	}
 }
