@@ -477,6 +477,7 @@ func TestFailedSaveIsRetriedOnceWithEachHeartbeat(t *testing.T) {
 }
 
 func TestGreatestEpochNeitherOverflowsNorIsGrantedTwice(t *testing.T) {
+	t.Parallel()
 	// A rival with the same epoch usually makes a master raise its own. The greatest epoch stays as it is.
 	w := newWorld(t)
 	n := w.node(me, saved(election.State{MaxEpoch: heartbeat.MaxEpoch, Reigned: heartbeat.MaxEpoch}))
@@ -516,6 +517,7 @@ func TestNewEpochExceedsThatOfTheListOfVoters(t *testing.T) {
 
 // The same inputs give exactly the same outputs. Only the seed changes the jitter.
 func TestDeterminism(t *testing.T) {
+	t.Parallel()
 	run := func(seed uint64) uint64 {
 		w := newWorld(t)
 		for i := range 4 {

@@ -23,6 +23,7 @@ var search = flag.Uint64("search", 0, "try so many seeds for each ablation and p
 // testdata/ablations. With the rule all is well; without it the invariant that
 // the file names is violated, and no other before.
 func TestAblations(t *testing.T) {
+	t.Parallel()
 	for _, r := range effort.Every(3, rules) {
 		t.Run(r.name, func(t *testing.T) {
 			sc := load(t, filepath.Join("testdata", "ablations", r.name+".txt"))

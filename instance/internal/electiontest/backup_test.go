@@ -16,6 +16,7 @@ import (
 // another instance wins the election, spends a lease on copying the records that it lacks, and then steps down in
 // favour of the restored machine (rule T90). So the scenario restarts that machine early enough to allow for this.
 func TestRestoredBackup(t *testing.T) {
+	t.Parallel()
 	const cluster = "delay 200ms\nalone 2s\nquorum 2\ncache sync\ndurable true\nsnapshot 1s\nbarrier 100ms\n" +
 		"node a setup=init\nnode b position=1 setup=%s\nnode c setup=%[1]s\n" +
 		"net loss=0.01\n0s wipe b c\n0s backup a\n0s start b c\n5s start a\n"

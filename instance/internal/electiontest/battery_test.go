@@ -36,6 +36,7 @@ var settings = []struct {
 // TestFailovers: cold start, one clean crash, no other fault. Each is followed
 // by one promotion within L2, and there is never a second master.
 func TestFailovers(t *testing.T) {
+	t.Parallel()
 	for _, quorum := range []int{0, 2} {
 		for _, barrier := range []time.Duration{0, 500 * time.Millisecond} {
 			for _, set := range settings {
@@ -90,6 +91,7 @@ func rank(d []time.Duration, percent int) time.Duration {
 
 // TestLoss: packets get lost and nothing else is wrong. No master is deposed.
 func TestLoss(t *testing.T) {
+	t.Parallel()
 	for _, n := range []int{2, 3, 5} {
 		for _, loss := range []float64{0, 0.1, 0.2, 0.3} {
 			t.Run(fmt.Sprintf("%d nodes, %.0f%%", n, loss*100), func(t *testing.T) {
@@ -143,6 +145,7 @@ func TestColdStarts(t *testing.T) {
 // TestOdd runs chaos on clusters that are set up badly, and with faults that
 // take away what the guarantees rest on.
 func TestOdd(t *testing.T) {
+	t.Parallel()
 	q3, q5, ap3 := mode("quorum 3"), mode("quorum 5"), mode("AP 3")
 	with := func(m Mode, change func(n []Node) []Node) Mode {
 		m.Nodes = change(slices.Clone(m.Nodes))
@@ -157,7 +160,7 @@ func TestOdd(t *testing.T) {
 	}
 	newcomer := func(n []Node) []Node { return append(n, Node{Name: "x", Votes: 1, Quorum: -1}) }
 	unequal := func(n []Node) []Node { n[2].Quorum = 1; return n }
-	for _, c := range effort.Every(5, []struct {
+	for _, c := range effort.Every(10, []struct {
 		name string
 		mode Mode
 		f    Faults
@@ -208,6 +211,7 @@ func TestOdd(t *testing.T) {
 // TestStoppedClocks measures what nothing can prevent: a master whose virtual
 // machine stood still, its clock too, works on until it hears of the next one.
 func TestStoppedClocks(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		delay time.Duration
 		study string
@@ -242,6 +246,7 @@ func TestStoppedClocks(t *testing.T) {
 
 // TestHandovers: planned changes of master, clean and disturbed.
 func TestHandovers(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name string
 		also string // what happens at the same time, after so many milliseconds
@@ -291,6 +296,7 @@ func TestHandovers(t *testing.T) {
 
 // TestDeterminism: the same scenario gives the same run to the last bit.
 func TestDeterminism(t *testing.T) {
+	t.Parallel()
 	for _, m := range effort.Every(4, Modes()) {
 		for seed := uint64(1); seed <= uint64(*failovers/4/len(Modes())+1); seed++ {
 			sc := Chaos(m, seed, 1, Faults{Key: seed%2 == 0})
@@ -316,7 +322,8 @@ func TestDeterminism(t *testing.T) {
 
 // TestScenarios runs the stories of testdata.
 func TestScenarios(t *testing.T) {
-	for _, file := range effort.Every(6, glob(t, "testdata/*.txt")) {
+	t.Parallel()
+	for _, file := range effort.Every(12, glob(t, "testdata/*.txt")) {
 		t.Run(strings.TrimSuffix(file, ".txt"), func(t *testing.T) {
 			sc := load(t, file)
 			if len(sc.Nodes) > 20 {

@@ -40,6 +40,7 @@ func withCallOffs(sc *Scenario) *Scenario {
 }
 
 func TestChaosWithCallOffs(t *testing.T) {
+	t.Parallel()
 	var held, calledOff, stopped int
 	for _, m := range effort.Every(3, slices.Concat(Modes(), CacheModes())) {
 		t.Run(m.Name, func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 // state, and replaced under their own names while they still run, during splits and crashes. There is one
 // master at most.
 func TestChangingChaos(t *testing.T) {
+	t.Parallel()
 	previous := fmt.Sprint("release=", release.OldestLevel)
 	for _, c := range effort.Every(8, []struct{ name, machines, kinds string }{
 		{"quorum 2 and 3", "a b c d e", "quorum=2,quorum=3"},

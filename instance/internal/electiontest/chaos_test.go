@@ -21,7 +21,8 @@ var (
 
 // TestChaos runs random faults against each mode and prints what they cost.
 func TestChaos(t *testing.T) {
-	for _, m := range Modes() {
+	t.Parallel()
+	for _, m := range effort.Every(2, Modes()) {
 		t.Run(m.Name, func(t *testing.T) {
 			sum := chaos(t, m, Faults{}, *hours)
 			t.Logf("%v; first study: %s", sum, firstStudyChaos[m.Name])
@@ -32,7 +33,8 @@ func TestChaos(t *testing.T) {
 // TestCacheChaos does so with a cache: what was acknowledged is in the next
 // master's log, or an event says that it may not be.
 func TestCacheChaos(t *testing.T) {
-	for _, m := range CacheModes() {
+	t.Parallel()
+	for _, m := range effort.Every(5, CacheModes()) {
 		t.Run(m.Name, func(t *testing.T) {
 			sum := chaos(t, m, Faults{}, *hours/2)
 			t.Logf("%v, %d puts acknowledged, %d openings without some", sum, sum.acked, sum.lost)

@@ -73,6 +73,7 @@ func (c commitCluster) chaos(seed uint64, durable, damage bool) *Scenario {
 // TestCommitChaos: on disk, no committed record is lost and no master warns of a loss (S18, S19). In memory, and
 // with damaged disks, each loss is reported (S13), also of what a fence has committed in an asynchronous cache.
 func TestCommitChaos(t *testing.T) {
+	t.Parallel()
 	for n, c := range effort.Every(4, commitClusters) {
 		kinds := []string{"disk", "damaged", "memory", "fenced"}
 		if *hours < 2 { // that is less than one run for each kind, so the clusters take the kinds in turn
@@ -100,6 +101,7 @@ func TestCommitChaos(t *testing.T) {
 // TestSilentMasterWithSynchronousCache: with a quorum the successor of a silent master has a proof, so it waits no
 // longer than with an asynchronous cache, and does not warn.
 func TestSilentMasterWithSynchronousCache(t *testing.T) {
+	t.Parallel()
 	clusters := []string{nodes(3), nodes(2) + "node w nocopy", nodes(2) + "store true"}
 	for _, cluster := range clusters {
 		for _, durable := range []bool{false, true} {

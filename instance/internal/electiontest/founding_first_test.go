@@ -10,6 +10,7 @@ import (
 
 // TestFirstMasterIsMachineOfInit starts the machines of a new cluster in several orders, and at several intervals.
 func TestFirstMasterIsMachineOfInit(t *testing.T) {
+	t.Parallel()
 	const settings = "quorum 2; cache sync; durable true; node a setup=init; node b setup=listed; "
 	pauses := []time.Duration{0, 300 * time.Millisecond, 2 * time.Second, 4 * time.Second, 7 * time.Second,
 		16 * time.Second, 33 * time.Second, 41 * time.Second}
@@ -21,7 +22,7 @@ func TestFirstMasterIsMachineOfInit(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, pause := range effort.Every(5, pauses) {
-				for _, order := range []string{"abc", "acb", "bca"} {
+				for _, order := range effort.Every(2, []string{"abc", "acb", "bca"}) {
 					for _, last := range []time.Duration{pause + time.Second, 2 * pause} {
 						starts := fmt.Sprintf("0s start %c; %v start %c; %v start %c; ",
 							order[0], pause, order[1], last, order[2])

@@ -13,6 +13,7 @@ import (
 // TestFoundingChaos plays clusters that init has made. Machines join behind splits, are installed anew, renamed and
 // removed. There is never a second master (S1), and no committed record is lost (S18).
 func TestFoundingChaos(t *testing.T) {
+	t.Parallel()
 	const onDisk = "\ncache sync\ndurable true"
 	for _, f := range effort.Every(4, []fleet{
 		{"three", "quorum 2" + onDisk, "votes=1 votes=1 votes=1", 3},

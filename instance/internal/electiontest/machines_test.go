@@ -34,7 +34,8 @@ var fleets = []fleet{
 // a second master (S1), no committed record is lost (S18), the cluster is not stuck (L5), and the voters come to rest
 // (L6).
 func TestMachinesChaos(t *testing.T) {
-	for _, f := range effort.Every(4, fleets) {
+	t.Parallel()
+	for _, f := range effort.Every(8, fleets) {
 		t.Run(f.name, func(t *testing.T) {
 			sum := new(total)
 			inParallel(t, int(*hours*2+0.999), f.life, sum.add)

@@ -25,6 +25,7 @@ const (
 
 // TestOldMachineWithDatabase boots the old machine b while the restored one works with the vote of a database.
 func TestOldMachineWithDatabase(t *testing.T) {
+	t.Parallel()
 	const (
 		works  = "11s start a; 19s expect master a; "
 		boots  = works + "20s start b; "
@@ -82,6 +83,7 @@ func playStory(t *testing.T, seeds int, story string) {
 // TestRestoreChaos lets an old machine come and go beside a restored one. While both use one database there is no
 // second master (S1), whatever the network does. With two databases that holds while the machines hear each other.
 func TestRestoreChaos(t *testing.T) {
+	t.Parallel()
 	restarts := []string{"crash a/start a", "crash b/start b", "crash b/start b", "die b/start b"}
 	all := append([]string{
 		"cut a=b/heal", "cut a>b/heal", "cut b>a/heal", "net loss=0.3/net loss=0", "pause a 1s/", "pause b 2s/",

@@ -8,6 +8,7 @@ import (
 
 // TestOldMachines restores a backup on a, while other machines keep the state of the earlier cluster.
 func TestOldMachines(t *testing.T) {
+	t.Parallel()
 	const (
 		settings = "delay 200ms; alone 2s; cache sync; durable true; snapshot 200ms; barrier 100ms; " +
 			"node a position=1; node b position=2; "

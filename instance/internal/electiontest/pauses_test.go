@@ -9,6 +9,7 @@ import (
 )
 
 func TestNeedlessEndOfATermIsMeasured(t *testing.T) {
+	t.Parallel()
 	const none = "; 45s expect gap all none"
 	for name, story := range map[string]string{
 		"the master pauses": "20s pause a 2s; 30s expect gap a paused 2s 2.3s; 30s expect gap b peer 2s 2.3s;" +

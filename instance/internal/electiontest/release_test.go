@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/release"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // Each story runs with a quorum and without one. The checker fails it if two nodes work at once, or if an acknowledged
 // record is lost.
 func TestMixedReleases(t *testing.T) {
+	t.Parallel()
 	stories := map[string]string{
 		"the old release starts first": `
 node a position=2 release=REFUSED
@@ -78,7 +80,7 @@ node c2 position=3 as=c
 		story = levels.Replace(story)
 		for _, settings := range []string{"quorum 2\ndurable true", "quorum 0"} {
 			t.Run(name+", "+settings[:len("quorum 0")], func(t *testing.T) {
-				for seed := range 5 {
+				for seed := range effort.Count(1, 5) {
 					sc, err := Parse(fmt.Sprintf("seed %d\ncache sync\n%s\n%s", seed+1, settings, story))
 					if err != nil {
 						t.Fatal(err)

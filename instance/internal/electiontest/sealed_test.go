@@ -65,6 +65,7 @@ func (c commitCluster) disturbedHandovers(seed uint64) *Scenario {
 // masters. A successor that skips the pull gets no such promise. This test checks that the invariants S18 and S22 of
 // PROTOCOL.md hold nevertheless.
 func TestSkippedPullsLoseNothing(t *testing.T) {
+	t.Parallel()
 	runs := max(1, int(*hours/2))
 	for _, c := range effort.Every(4, commitClusters) {
 		t.Run(c.String(), func(t *testing.T) {

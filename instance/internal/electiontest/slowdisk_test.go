@@ -9,6 +9,7 @@ import (
 
 // TestSlowDisks has the lease of init, and every combination of healthy and slow disks.
 func TestSlowDisks(t *testing.T) {
+	t.Parallel()
 	const cluster = "delay 200ms\nquorum 2\ncache sync\ndurable true\nnode a position=1\nnode b\n"
 	syncs := []string{"0s", "1100ms", "2s", "5s"}
 	for _, c := range []struct{ name, nodes, story string }{

@@ -5,6 +5,7 @@ import "testing"
 // The master dies while b and c cannot hear each other, so both claim. Each gets one of the two other votes, and is
 // refused the second. One of them has to give up, although neither learns of the other's claim.
 func TestSplitVoteOfCandidatesThatAreCutApart(t *testing.T) {
+	t.Parallel()
 	for seed := range 12 {
 		r := mustRun(t, parse(`seed %d
 			quorum 3

@@ -52,7 +52,7 @@ func inOrderOfTime(story string) string {
 // forEachRhythm plays a story with and without a quorum. Each seed shifts the pauses by another part of their period.
 func forEachRhythm(t *testing.T, story func(r rhythm, shift time.Duration) string) {
 	for _, settings := range []string{"quorum 0", "quorum 0\ncache sync", "quorum 2\ncache sync\ndurable true"} {
-		for _, r := range rhythms {
+		for _, r := range effort.Every(3, rhythms) {
 			seeds := effort.Count(1, 8)
 			for seed := range seeds {
 				shift := (r.pause + r.run) * time.Duration(seed) / time.Duration(seeds)
@@ -70,6 +70,7 @@ func forEachRhythm(t *testing.T, story func(r rhythm, shift time.Duration) strin
 }
 
 func TestShortPausesDelayATakeoverByABoundedTime(t *testing.T) {
+	t.Parallel()
 	forEachRhythm(t, func(r rhythm, shift time.Duration) string {
 		// The second lease is the wait of a slave that may have missed records during a pause.
 		const crash = 25 * time.Second
@@ -98,6 +99,7 @@ func TestPauseDuringThePullDoesNotBeginTheWaitsAgain(t *testing.T) {
 
 // A sleeping node loses the packets that a paused one reads later. It has no witness to relay the master's heartbeats.
 func TestSlaveWithShortPausesDoesNotClaimBesideALivingMaster(t *testing.T) {
+	t.Parallel()
 	for _, verb := range []string{"pause", "sleep"} {
 		forEachRhythm(t, func(r rhythm, shift time.Duration) string {
 			r.pause = r.down() - time.Millisecond

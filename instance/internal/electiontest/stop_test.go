@@ -29,7 +29,8 @@ func running(cluster string, seed uint64, story string) *Scenario {
 // The orders to stop arrive in any order, at the same moment or spread over half a lease. The work takes up to twenty
 // leases to stop, and no master loses its lease meanwhile.
 func TestStopOfAllIsPlanned(t *testing.T) {
-	for name, cluster := range stoppedClusters {
+	t.Parallel()
+	for name, cluster := range effort.EveryNamed(3, stoppedClusters) {
 		t.Run(name, func(t *testing.T) {
 			for seed := range effort.Count[uint64](3, 18) {
 				sc := running(cluster, seed, "32s expect gone all\n32s expect at-most demoted 0")
@@ -49,6 +50,7 @@ func TestStopOfAllIsPlanned(t *testing.T) {
 }
 
 func TestStopOfOneSlaveTakesALeaseAtMost(t *testing.T) {
+	t.Parallel()
 	for name, cluster := range stoppedClusters {
 		stories := []string{"7s stop b\n8s expect gone b"}
 		if name != "two of 3" { // there the master's work cannot stop gracefully without b

@@ -9,6 +9,7 @@ import (
 
 // TestSurplusChaos: more voters than the quorum allows, and machines that are replaced.
 func TestSurplusChaos(t *testing.T) {
+	t.Parallel()
 	list := func(names string) (list []Node) {
 		for name := range strings.FieldsSeq(names) {
 			list = append(list, Node{Name: name, Votes: 1})

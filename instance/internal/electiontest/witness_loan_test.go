@@ -40,6 +40,7 @@ func TestLateReturnOfQuietLoan(t *testing.T) {
 
 // No committed record is lost when the writes of a loan arrive late.
 func TestQuietLoanChaos(t *testing.T) {
+	t.Parallel()
 	cluster := commitCluster{names: "a b", quorum: 2, store: true}
 	sum := new(total)
 	inParallel(t, max(1, int(*storeHours*5)), func(seed uint64) *Scenario {

@@ -47,7 +47,8 @@ func withStore(sc *Scenario, faults string) *Scenario {
 // TestStoreChaos: whatever the store does, there is one master at most; and one
 // while the machines hear each other, whatever the store does meanwhile.
 func TestStoreChaos(t *testing.T) {
-	for _, c := range effort.Every(4, []struct {
+	t.Parallel()
+	for _, c := range effort.Every(8, []struct {
 		mode   Mode
 		faults string
 	}{
@@ -79,7 +80,8 @@ func TestStoreChaos(t *testing.T) {
 // TestStoreRules shows that each rule of the witness matters: with it all is
 // well, and without it an invariant is violated.
 func TestStoreRules(t *testing.T) {
-	for _, c := range effort.Every(4, []struct {
+	t.Parallel()
+	for _, c := range effort.Every(8, []struct {
 		name, missed string // the invariants
 		rule         dbvote.Rules
 		text         string
@@ -129,6 +131,7 @@ func TestStoreRules(t *testing.T) {
 // TestStoreTakeover: the witness elects the one that is left, and leaves a master
 // alone that was cut off from the other.
 func TestStoreTakeover(t *testing.T) {
+	t.Parallel()
 	for _, c := range effort.Every(3, []struct {
 		what  string
 		after string

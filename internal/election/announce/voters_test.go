@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // From any list to any other one there is a way, and on it no two majorities miss each other.
@@ -17,7 +19,7 @@ func TestVotersStep(t *testing.T) {
 		}
 		return v
 	}
-	for i := range 3000 {
+	for i := range effort.Count(500, 3000) {
 		most = 1 + i%2
 		v, want := random(), random()
 		for steps := 0; !taken(v).Same(want); steps++ {

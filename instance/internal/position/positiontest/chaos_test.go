@@ -16,14 +16,16 @@ var (
 // chaos runs seeds for every mix of 2 to 5 instances.
 func chaos(t *testing.T, faults Faults, most int) {
 	t.Helper()
-	seeds := *runs
+	t.Parallel()
+	seeds, step := *runs, 1
 	if seeds == 0 {
 		seeds, most = 1, effort.Count(3, 4)
+		step = 2
 	}
 	bad := 0
 	checked := map[string]int{}
 	for n := 2; n <= most; n++ {
-		for _, mix := range Mixes(n) {
+		for _, mix := range effort.Every(step, Mixes(n)) {
 			for i := range uint64(seeds) {
 				seed := *first + i
 				sc := Chaos(seed*1000+uint64(n)*100+uint64(mix), n, mix, faults)

@@ -35,6 +35,7 @@ func random(n int, mix uint, f Faults) func(uint64) *Scenario {
 // TestRules: each rule is needed. With it all is well in some scenario, for all
 // seeds; without it the named check fails for one of them.
 func TestRules(t *testing.T) {
+	t.Parallel()
 	ms := time.Millisecond
 	for _, tt := range []struct {
 		name  string
@@ -144,6 +145,7 @@ func TestYoungSlave(t *testing.T) {
 // TestThreeKinds: Java instances before 3.8 and later ones do not understand each
 // other. Beside ours one takes over all the same, though not all have a place.
 func TestThreeKinds(t *testing.T) {
+	t.Parallel()
 	nodes := []Spec{{Name: "a"}, {Name: "b"}, {Name: "J", Java: true}, {Name: "K", Java: true, Size: 24}}
 	for _, do := range []string{"kill", "stop", "switchover", "drain", "fail"} {
 		for seed := range uint64(20) {
