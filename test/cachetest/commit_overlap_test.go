@@ -5,6 +5,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // withoutPings makes the interval of the pings longer than a test, so that no ping hides a lost wake-up. No slave drops
@@ -35,6 +37,7 @@ func (m *commitModel) slowestCommit(callers int, maxPause time.Duration, ways []
 
 // A record that waited for the ack or the commit of an earlier one would need up to two round trips.
 func TestCommitsOfSeveralCallersOverlap(t *testing.T) {
+	t.Parallel()
 	const (
 		put, held, callback = 0, 1, 2 // the ways of timeCommit
 
@@ -63,7 +66,7 @@ func TestCommitsOfSeveralCallersOverlap(t *testing.T) {
 				// The first commit after a fault may wait for the end of a slave's pause.
 				m.timeCommit(c.ways[0], 100)
 
-				for _, callers := range []int{2, 8, 64, 2} {
+				for _, callers := range []int{2, 8, effort.Count(16, 64), 2} {
 					if took := m.slowestCommit(callers, 2*roundTrip, c.ways); took >= limit {
 						t.Errorf("with %d callers a commit takes %v, want less than %v", callers, took, limit)
 					}

@@ -25,6 +25,7 @@ import (
 // TestCommitModel runs random schedules on caches with Config.Quorum, most of them with Config.Durable. What a
 // master has acknowledged, or has shown to a reader, must be in the copy of every later master.
 func TestCommitModel(t *testing.T) {
+	t.Parallel()
 	total := map[string]int{}
 	runs := uint64(*schedules+4) / 5
 	for n := range runs {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // In package synctest, the clock moves only while all goroutines wait. So if a commit takes no longer than its syncs,
@@ -93,6 +94,7 @@ func (m *commitModel) wantCommitsWithin(limit time.Duration, callers, commits in
 }
 
 func TestCommitsWaitForNoTimer(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name     string
 		link     Link
@@ -105,7 +107,7 @@ func TestCommitsWaitForNoTimer(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			withQuietCluster(t, c.link, c.syncTime, func(_ *testing.T, m *commitModel) {
 				for _, callers := range []int{1, 2, 1, 3, 16, 1} {
-					m.wantCommitsWithin(10*c.syncTime, callers, 42)
+					m.wantCommitsWithin(10*c.syncTime, callers, effort.Count(12, 42))
 				}
 			}, withoutPings)
 		})

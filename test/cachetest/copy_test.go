@@ -31,6 +31,7 @@ func received(i *Instance) float64 {
 // half a copy when that one dies. It gets the other half from an instance that
 // may not be master, however long that takes.
 func TestMasterDiesDuringACopy(t *testing.T) {
+	t.Parallel()
 	lab(t, 2, LabConfig{Seed: 1}, func(l *Lab, at []*Instance) {
 		entries := fillLarge(t, at[0])
 		l.Fabric.SetLink(crawl)
@@ -61,6 +62,7 @@ func TestMasterDiesDuringACopy(t *testing.T) {
 // TestACopyGoesOn: the stream breaks again and again, and what is here of the
 // copy stays, but for what changed meanwhile.
 func TestACopyGoesOn(t *testing.T) {
+	t.Parallel()
 	lab(t, 2, LabConfig{Seed: 1}, func(l *Lab, at []*Instance) {
 		fillLarge(t, at[0])
 		l.Fabric.SetLink(crawl)
@@ -82,6 +84,7 @@ func TestACopyGoesOn(t *testing.T) {
 // TestAnotherLogDuringACopy: what came of the copy was written by a master that
 // another has deposed.
 func TestAnotherLogDuringACopy(t *testing.T) {
+	t.Parallel()
 	lab(t, 2, LabConfig{Seed: 1}, func(l *Lab, at []*Instance) {
 		fillLarge(t, at[0])
 		l.Fabric.Cut("a", "b")
@@ -135,7 +138,8 @@ func TestALateAnswer(t *testing.T) {
 // not come back, neither from the instance that had it, whatever became of its
 // stream, nor by a new master that got its copy since.
 func TestDroppedAtOnce(t *testing.T) {
-	step := time.Duration(effort.Count(1000, 200)) * time.Microsecond
+	t.Parallel()
+	step := time.Duration(effort.Count(2000, 200)) * time.Microsecond
 	for after := time.Duration(0); after < 3*time.Millisecond; after += step {
 		lab(t, 3, LabConfig{Seed: 1}, func(l *Lab, at []*Instance) {
 			a, b := at[0], at[1]

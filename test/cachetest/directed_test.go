@@ -58,12 +58,13 @@ func load(l *Lab, clients int, pause time.Duration) (stop func()) {
 
 // TestQuiet: under load and without faults nobody falls out of sync.
 func TestQuiet(t *testing.T) {
+	t.Parallel()
 	for _, pause := range []time.Duration{time.Millisecond, 20 * time.Millisecond, 300 * time.Millisecond} {
 		t.Run(fmt.Sprint(pause), func(t *testing.T) {
 			lab(t, 3, LabConfig{Seed: 1}, func(l *Lab, at []*Instance) {
 				l.Fabric.SetLink(Link{Delay: 800 * time.Microsecond, Jitter: 100 * time.Microsecond})
 				stop := load(l, 5, pause)
-				time.Sleep(time.Duration(effort.Count(2, 5)) * time.Second)
+				time.Sleep(time.Duration(effort.Count(1, 5)) * time.Second)
 				stop()
 				if n := at[0].events[cache.EventOutOfStep]; n > 0 {
 					l.Fail("slaves fell out of sync %d times", n)
@@ -91,6 +92,7 @@ func fill(t *testing.T, i *Instance, name string, n, size int) {
 // TestWriterDies: the master dies while it sends a snapshot; the next one sends
 // another.
 func TestWriterDies(t *testing.T) {
+	t.Parallel()
 	delays := []time.Duration{0, 10 * time.Millisecond, 50 * time.Millisecond, 100 * time.Millisecond}
 	for _, after := range effort.Every(4, delays) {
 		t.Run(fmt.Sprint(after), func(t *testing.T) {
@@ -121,6 +123,7 @@ func TestWriterDies(t *testing.T) {
 // TestSnapshotUnderLoad: a joiner falls off the ring while it gets its
 // snapshot, again and again, until the load ends.
 func TestSnapshotUnderLoad(t *testing.T) {
+	t.Parallel()
 	lab(t, 2, LabConfig{Seed: 1}, func(l *Lab, at []*Instance) {
 		fill(t, at[0], "async", 8000, 200)
 		c := l.Start("c")
@@ -142,6 +145,7 @@ func TestSnapshotUnderLoad(t *testing.T) {
 // TestBigValues: values of any size that is allowed go by every way: live, in a
 // snapshot, and as orphans.
 func TestBigValues(t *testing.T) {
+	t.Parallel()
 	lab(t, 3, LabConfig{Seed: 1}, func(l *Lab, at []*Instance) {
 		for k, size := range []int{cache.MaxValue, 250 << 10, cache.MaxValue, 200 << 10, 30, cache.MaxValue - 1, 260 << 10} {
 			if _, err := at[0].Put(ctx, "async", fmt.Sprint("all", k), size, k%2 == 0); err != nil {
@@ -183,6 +187,7 @@ func orphans(t *testing.T, i *Instance, name string) []cache.Entry {
 // TestLongerLog: a deposed master's log is longer than the new one's, which
 // wins all the same; what only the old one had is kept.
 func TestLongerLog(t *testing.T) {
+	t.Parallel()
 	for _, ringful := range []bool{false, true} {
 		t.Run(fmt.Sprint("more than the ring: ", ringful), func(t *testing.T) {
 			lab(t, 3, LabConfig{Seed: 1}, func(l *Lab, at []*Instance) {
@@ -271,6 +276,7 @@ func TestOrphansToSealed(t *testing.T) {
 // TestOrphansOutliveMaster: the master to which orphans were handed dies before
 // anyone else has them.
 func TestOrphansOutliveMaster(t *testing.T) {
+	t.Parallel()
 	for after := time.Duration(0); after < 6*time.Millisecond; after += 500 * time.Microsecond {
 		lab(t, 3, LabConfig{Seed: 1}, func(l *Lab, at []*Instance) {
 			l.Fabric.SetLink(Link{Delay: 500 * time.Microsecond})
@@ -319,8 +325,9 @@ func TestEqualEpochs(t *testing.T) {
 
 // TestRaise: greater epochs under load disturb nobody.
 func TestRaise(t *testing.T) {
+	t.Parallel()
 	lab(t, 3, LabConfig{Seed: 1}, func(l *Lab, at []*Instance) {
-		stop := load(l, 5, 5*time.Millisecond)
+		stop := load(l, effort.Count(1, 5), 5*time.Millisecond)
 		for range 200 { // more than the history that is kept
 			time.Sleep(10 * time.Millisecond)
 			l.Raise(at[0], l.promisedTo(at[0]).Epoch+1)
@@ -375,6 +382,7 @@ func TestOldMasterWakes(t *testing.T) {
 
 // TestCorrupted: a flipped bit is found, and the stream begins anew.
 func TestCorrupted(t *testing.T) {
+	t.Parallel()
 	for seed := range effort.Count[uint64](3, 20) {
 		lab(t, 2, LabConfig{Seed: seed}, func(l *Lab, at []*Instance) {
 			stop := load(l, 2, 10*time.Millisecond)
@@ -396,6 +404,7 @@ func TestCorrupted(t *testing.T) {
 // TestSilentSlave: a slave that says nothing holds a synchronous put up for the
 // socket timeout, once.
 func TestSilentSlave(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name  string
 		fault func(l *Lab, b *Instance)
@@ -434,6 +443,7 @@ func TestSilentSlave(t *testing.T) {
 // written. The master's memory stays bounded, and the slave is complete again
 // by itself.
 func TestStoppedSlave(t *testing.T) {
+	t.Parallel()
 	lab(t, 3, LabConfig{Seed: 1}, func(l *Lab, at []*Instance) {
 		l.Stall(at[1])
 		for k := range 400 {

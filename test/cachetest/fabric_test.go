@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/net/nettest"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // pipe gives both ends of a stream from a to b.
@@ -38,6 +40,7 @@ func pipe(t *testing.T, f *Fabric) (a, b net.Conn) {
 
 // TestConn: a stream behaves as net says.
 func TestConn(t *testing.T) {
+	system.MostlyWaits(t)
 	nettest.TestConn(t, func() (c1, c2 net.Conn, stop func(), err error) {
 		f := NewFabric(1)
 		l, _, err := f.Host("b").Listen(netip.MustParseAddrPort("10.0.0.1:7000"))

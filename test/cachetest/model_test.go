@@ -16,7 +16,7 @@ import (
 
 var (
 	seed      = flag.Uint64("seed", 1, "first seed")
-	schedules = flag.Int("schedules", effort.Count(2, 60), "random schedules")
+	schedules = flag.Int("schedules", effort.Count(1, 60), "random schedules")
 	debug     = flag.Bool("debug", false, "with the caches' own logs")
 	lines     = flag.Int("lines", 60, "lines of the log to print of a schedule that failed; 0: all")
 )
@@ -24,6 +24,7 @@ var (
 // TestModel runs random schedules. What must be true is checked by [Lab.Check]
 // and [Lab.Final].
 func TestModel(t *testing.T) {
+	t.Parallel()
 	var mu sync.Mutex
 	total := map[string]int{}
 	t.Run("seed", func(t *testing.T) {

@@ -108,6 +108,7 @@ func (m mesh) grows(i *Instance) bool {
 
 // TestPullRules shows that each rule prevents a harm, and that no other rule does.
 func TestPullRules(t *testing.T) {
+	t.Parallel()
 	for _, r := range effort.Every(4, pullRules) {
 		t.Run(string(r.rule), func(t *testing.T) {
 			report(t, onMesh(t, r.change, func(m mesh) {
