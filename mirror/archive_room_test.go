@@ -10,6 +10,7 @@ import (
 
 // Release 0.5.0 counts the archive as a map, and evicts from the largest map while all exceed their room.
 func TestArchiveFitsIntoTheRoomOfMapsThatEvict(t *testing.T) {
+	t.Parallel()
 	withMap := func(cfg *cache.Config) {
 		cfg.Maps, cfg.MaxBytes = &cache.Maps{Reserve: true}, 16<<20
 		cfg.Caches = append(cfg.Caches, cache.Spec{Name: "stock", Eternal: true})

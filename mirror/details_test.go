@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // ship delivers a message whose effect returns the given error.
@@ -80,6 +81,8 @@ func TestDetailsGiveWayToEntriesInFlight(t *testing.T) {
 
 // A master gives up half-done messages when those in flight cannot double, so their stories must not cause that.
 func TestStoriesOfAnOutageLeaveRoomForItsMessages(t *testing.T) {
+	system.Bulky(t)
+	t.Parallel()
 	small := func(cfg *cache.Config) { cfg.MaxBytes, cfg.MaxInFlight = 16<<20, 100_000 }
 	withTinyMaster(t, small, func(t *testing.T, _ *tinyCluster, a *tinyNode) {
 		closed := errors.New(strings.Repeat("closed", 70))
@@ -115,6 +118,7 @@ func (n *tinyNode) envelope(id string) codec.Envelope {
 
 // A stripped record has a new number, which must not undo the acknowledgement of an operator.
 func TestStrippedMessageKeepsItsAgeAndItsAcknowledgement(t *testing.T) {
+	t.Parallel()
 	withTinyMaster(t, smallestCache(0), func(t *testing.T, _ *tinyCluster, a *tinyNode) {
 		_ = a.ship("cancelled", errTooMany) // The test reads the error from the record.
 		succeeds(t, a.mirror.ledger.Cancel("cancelled"))
@@ -132,6 +136,7 @@ func TestStrippedMessageKeepsItsAgeAndItsAcknowledgement(t *testing.T) {
 }
 
 func TestSuccessorStripsWhatItsPredecessorHasStored(t *testing.T) {
+	t.Parallel()
 	withTinyMaster(t, smallestCache(0), func(t *testing.T, c *tinyCluster, a *tinyNode) {
 		b := c.start("b")
 		c.follow(a)
@@ -157,6 +162,7 @@ func TestSuccessorStripsWhatItsPredecessorHasStored(t *testing.T) {
 
 // The newest messages keep their details, so their record numbers are lower than those of the stripped ones.
 func TestLoadedCopyEvictsStrippedMessagesBeforeNewerOnes(t *testing.T) {
+	t.Parallel()
 	onDisk := func(cfg *cache.Config) {
 		dir := cfg.Dir
 		smallestCache(0)(cfg)

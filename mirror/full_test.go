@@ -11,6 +11,7 @@ import (
 
 // What was begun can be published when there is no memory for new messages.
 func TestMessagesGoOnWhenTheMemoryIsFull(t *testing.T) {
+	t.Parallel()
 	small := func(cfg *cache.Config) { synchronous(cfg); cfg.MaxBytes = 16 << 20 }
 	a, b := start(t, "a", small), start(t, "b", small)
 	a.promote(t, 1)

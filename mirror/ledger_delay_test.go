@@ -135,6 +135,7 @@ func TestResultWithoutRoomIsRefusedAtOnce(t *testing.T) {
 }
 
 func TestResultWithLittleRoomIsWrittenAtOnce(t *testing.T) {
+	t.Parallel()
 	withRunningEffect(t, true, func(t *testing.T, master, _ *tinyNode) {
 		master.fillMemory(20_000)
 		succeeds(t, master.endCharge(call.Completed))

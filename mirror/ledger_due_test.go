@@ -174,6 +174,7 @@ func TestAgendaTakesAtMost100BytesForEachMessage(t *testing.T) {
 
 // A program may have a workflow for each of its customers, who come and go.
 func TestAgendaOfAFormerWorkflowTakesLittleMemory(t *testing.T) {
+	system.Bulky(t)
 	withMaster(t, func(t *testing.T, n *tinyNode) {
 		const workflows, messages = 100, 100
 		comeAndGo := func(workflow string) {
@@ -238,6 +239,7 @@ func TestOutlineHasWhatDecidesTheTurnAndAllocatesNothing(t *testing.T) {
 // TestAgendaModel changes the messages of three real caches in each way that there is. After each change, the agenda of
 // each copy has to list what a full scan finds. That includes the slaves, because a former master keeps its agendas.
 func TestAgendaModel(t *testing.T) {
+	t.Parallel()
 	for seed := *firstHistory; seed < *firstHistory+*histories && !t.Failed(); seed++ {
 		t.Run(fmt.Sprint("history=", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { newAgendaModel(t, seed).run() })

@@ -115,6 +115,7 @@ func wantShare(t *testing.T, kind string, got int, share float64) {
 }
 
 func TestEachKindHasItsShareOfAFullCache(t *testing.T) {
+	t.Parallel()
 	var lost atomic.Int64
 	change := func(cfg *cache.Config) {
 		smallestCache(0)(cfg)
@@ -186,6 +187,7 @@ func TestEachKindHasItsShareOfAFullCache(t *testing.T) {
 }
 
 func TestAdoptedMessagesLeaveTheDoneOnesTheirShare(t *testing.T) {
+	t.Parallel()
 	for name, size := range map[string]struct{ parcels, own int }{
 		"two copies do not fit":     {parcels: 60},
 		"little room is left":       {parcels: 95},
@@ -252,6 +254,8 @@ func TestAdoptedMessagesLeaveTheDoneOnesTheirShare(t *testing.T) {
 
 // Each side of a split stores entries of its own, and results of 50 kB. Together they do not fit.
 func TestWorkThatDoesNotFitAfterASplitLeavesTheDoneOrders(t *testing.T) {
+	system.Bulky(t)
+	t.Parallel()
 	const orders, parcels = 200, 50
 	for name, c := range map[string]struct {
 		ourEntries, theirEntries, ourParcels int
