@@ -10,6 +10,7 @@ import (
 )
 
 func TestEachContinuesAfterAHandoverAndACrash(t *testing.T) {
+	system.Bulky(t)
 	system.MostlyWaits(t)
 	c, terms := deliveringCluster(t)
 	master := c.Master()

@@ -14,6 +14,7 @@ import (
 )
 
 func TestFolderContinuesAfterAHandoverAndACrash(t *testing.T) {
+	system.Bulky(t)
 	system.MostlyWaits(t)
 	options := folder.Options{Dir: t.TempDir(), Quiet: 10 * time.Millisecond}
 	in := filepath.Join(options.Dir, "in")

@@ -101,6 +101,7 @@ func TestOneWorkflowServesEachTermAndNoSlave(t *testing.T) {
 }
 
 func TestProfilerReservesRoomBesideAFullMap(t *testing.T) {
+	system.Bulky(t)
 	system.MostlyWaits(t)
 	// The lease is long, because the large puts can stall a busy machine.
 	cfg := ha.Config{Lease: 5 * time.Second, Set: []string{"failover.cache.max.bytes=16777216"}}
