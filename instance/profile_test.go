@@ -13,6 +13,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // deliverOrders returns a work that delivers the orders from 0 to count-1, whose first one fails once. It then sends
@@ -44,6 +45,7 @@ func deliverOrders(count int, done chan<- struct{}) func(context.Context, *Maste
 }
 
 func TestProfileOutlivesItsMasterAndARestart(t *testing.T) {
+	system.Bulky(t)
 	t.Parallel()
 	c := newCluster(t)
 	const calm = "failover.retries=20" // a lease that a busy machine keeps
@@ -88,6 +90,7 @@ func TestProfileOutlivesItsMasterAndARestart(t *testing.T) {
 
 // The master has announced its figures before the new instance starts, and nobody requests a report.
 func TestNewInstanceFetchesTheProfileByItself(t *testing.T) {
+	system.Bulky(t)
 	t.Parallel()
 	c := newCluster(t)
 	const calm = "failover.retries=20" // a lease that a busy machine keeps

@@ -23,6 +23,7 @@ func failure(why string) []election.Event {
 }
 
 func TestOrderThatIsCalledOffSaysWhy(t *testing.T) {
+	t.Parallel()
 	peers := []election.PeerView{{ID: heartbeat.InstanceID{2}, Name: "b", Eligible: true, Confirmed: true}}
 	works := election.View{State: heartbeat.StateMaster, Peers: peers}
 	waits := election.View{State: heartbeat.StateMaster, Peers: peers, HandoverWaits: true, Laggard: "b"}

@@ -16,6 +16,7 @@ import (
 // A forced promotion that the election has dropped is not ordered again, because its operator may have given up
 // unnoticed. The timeout says what hindered it.
 func TestForcedOrderIsGivenOnce(t *testing.T) {
+	t.Parallel()
 	slave := election.View{State: heartbeat.StateSlave, Why: announce.ReasonCopying}
 	claiming := election.View{State: heartbeat.StateClaiming}
 	hopeless := election.View{State: heartbeat.StateClaiming, NoMajority: "1 vote is heard"}

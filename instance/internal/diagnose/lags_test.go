@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/test/cachetest"
 	"github.com/interlok-ha/interlok-ha/test/effort"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // lagSettings returns the default settings.
@@ -185,6 +186,7 @@ func putAtRandom(ctx context.Context, master *cachetest.Instance) {
 // Real caches run on a simulated network. The slaves take turns to restart without their copies, every three minutes.
 // At the end the links become too slow for the load, which shows that the test would notice a slow slave.
 func TestAnHourOfLoadWithRestartsMakesNoSlaveSlow(t *testing.T) {
+	t.Parallel()
 	settings := lagSettings(t)
 	synctest.Test(t, func(t *testing.T) {
 		l := cachetest.NewLab(cachetest.LabConfig{
@@ -212,7 +214,7 @@ func TestAnHourOfLoadWithRestartsMakesNoSlaveSlow(t *testing.T) {
 			return alarms
 		}
 
-		for round := range effort.Count(2, 20) {
+		for round := range effort.Count(system.Count(1, 2), 20) {
 			name := []string{"b", "c"}[round%2]
 			l.Kill(l.On(name), round%3 == 0)
 			absence := 1 + 7*(round%8)
@@ -236,6 +238,7 @@ func TestAnHourOfLoadWithRestartsMakesNoSlaveSlow(t *testing.T) {
 
 // The link carries the burst in about a minute. Meanwhile the slave lacks ever more records, but ever fewer bytes.
 func TestSlaveThatWorksOffLargeEntriesBesideSmallWritesIsNotSlow(t *testing.T) {
+	t.Parallel()
 	settings := lagSettings(t)
 	synctest.Test(t, func(t *testing.T) {
 		l := cachetest.NewLab(cachetest.LabConfig{

@@ -37,6 +37,7 @@ func (term ownTerm) play(h *History) {
 }
 
 func TestFailedStart(t *testing.T) {
+	t.Parallel()
 	fails := ownTerm{worksFor: 2, end: election.CauseWorkload}
 	crashes := ownTerm{worksFor: 60, end: election.CauseWorkload}
 

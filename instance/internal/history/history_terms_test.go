@@ -49,6 +49,7 @@ func wantTerms(t *testing.T, h *History, want string) {
 }
 
 func TestEventChangesOnlyTheTermThatItConcerns(t *testing.T) {
+	t.Parallel()
 	claim := election.Event{Type: election.EventState, State: heartbeat.StateClaiming, Cause: election.CauseObituary}
 	isSlave := election.Event{Type: election.EventState, State: heartbeat.StateSlave}
 	drains := election.Event{Type: election.EventState, State: heartbeat.StateDraining}

@@ -33,6 +33,7 @@ func told(h *History) string {
 }
 
 func TestHistoryHears(t *testing.T) {
+	t.Parallel()
 	type events = []election.Event
 	a, b := heartbeat.InstanceID{1}, heartbeat.InstanceID{2} // a is asked
 	follow := func(epoch uint64) election.Event {

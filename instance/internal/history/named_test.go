@@ -66,6 +66,7 @@ func TestHistoryNamesFirstWhatWasCutOff(t *testing.T) {
 }
 
 func TestHistoryWithLongIDsCanBeReadAgain(t *testing.T) {
+	t.Parallel()
 	dir, ids := t.TempDir(), slices.Repeat([]string{strings.Repeat("<", 700)}, maxIDsPerTerm)
 	h := open(dir, "a", heartbeat.InstanceID{1})
 	h.Terms = slices.Repeat([]admin.Term{{Left: admin.Left{Messages: ids}}}, termsWithIDs)

@@ -144,6 +144,7 @@ func TestUnreadyTimeGoesOnFromTheIdleTimeOfAnEarlierRelease(t *testing.T) {
 }
 
 func TestFlappingCheckIsSavedOnceAMinute(t *testing.T) {
+	t.Parallel()
 	withObserver(t, func(t *testing.T, h *History) {
 		flap := func() (wasSaved bool) {
 			observeFor(h, 1, true)

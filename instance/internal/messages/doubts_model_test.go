@@ -32,6 +32,7 @@ type lossyOrder struct {
 
 // TestStatusCoversEveryLostAnswer judges by what the receivers have done, and not by the records.
 func TestStatusCoversEveryLostAnswer(t *testing.T) {
+	t.Parallel()
 	m := newMaster(t)
 	var orders []*lossyOrder
 	for seed := range *histories {

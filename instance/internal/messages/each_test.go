@@ -85,6 +85,7 @@ func TestFailedFileKeepsItsCheckpointUntilARetryOrACancel(t *testing.T) {
 }
 
 func TestFailedFileBeyondTheLimitIsReportedAndArchived(t *testing.T) {
+	t.Parallel()
 	m := newMaster(t, tenEntries)
 	file := splitFile{second: errDeclined}
 	for i := range ledger.MaxKept {
@@ -138,6 +139,7 @@ func TestGivenUpMessageStaysAProblemAndNamesItsWayBack(t *testing.T) {
 }
 
 func TestOnlyCopyIsSetAsideBeyondTheLimit(t *testing.T) {
+	t.Parallel()
 	m := newMaster(t)
 	file := splitFile{second: errDeclined}
 	for i := range ledger.MaxKept {

@@ -151,6 +151,7 @@ func TestOldLeftoversFail(t *testing.T) {
 }
 
 func TestLeftoversWithPayloadsMakeRoomInMemory(t *testing.T) {
+	t.Parallel()
 	const large = 20 // their payloads take most of the memory for entries
 	m := newMaster(t, func(cfg *cache.Config) { cfg.MaxBytes = 16 << 20 })
 	m.leave("without a payload", true, 0)

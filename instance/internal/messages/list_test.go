@@ -15,6 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // store writes a message of the hooks or a run. n chooses its id, workflow and kind.
@@ -44,6 +45,7 @@ func keysOf(all []admin.Message) (keys []string) {
 }
 
 func TestListsAndCountsEqualAFullScanWhileTheCacheChanges(t *testing.T) {
+	t.Parallel()
 	m, random := newMaster(t), rand.New(rand.NewPCG(1, 2))
 	states := []string{"in-flight", "done", "done", "failed", "cancelled"}
 	const size, day = 1500, 24 * time.Hour
@@ -51,7 +53,7 @@ func TestListsAndCountsEqualAFullScanWhileTheCacheChanges(t *testing.T) {
 	for n := range size { // no age is near that of a filter
 		m.store(n, states[random.IntN(5)], now.Add(-time.Duration(size-n)/100*day-day/2))
 	}
-	for range 3 {
+	for range system.Count(2, 3) {
 		for _, q := range []admin.MessageQuery{
 			{Limit: 10}, {Limit: math.MaxInt}, {Limit: 10, State: "cancelled"}, {Limit: 300, Workflow: "w1"},
 			{Limit: 10, State: "in-flight"}, {Limit: 10, State: delivery.StateRepeated}, {Limit: 10, Search: "O-1"},
@@ -169,6 +171,7 @@ func TestListSaysWhetherAnyRunNeedsItsOrderKey(t *testing.T) {
 }
 
 func TestPagesListEachMatchOnceAndAnExactIDFirst(t *testing.T) {
+	t.Parallel()
 	m := newMaster(t)
 	now := time.Now()
 	for n := range 1500 { // Seven messages share each time, so a page can end among them.

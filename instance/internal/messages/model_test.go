@@ -24,6 +24,7 @@ var histories = flag.Uint64("histories", uint64(system.Count(100, 300)), "how ma
 // TestStatusListAndShowAgree plays the sagas of the deliveries' model on a real cache. Each history has a message and a
 // workflow of its own, which are named after its seed.
 func TestStatusListAndShowAgree(t *testing.T) {
+	t.Parallel()
 	m, seen := newMaster(t), map[string]int{}
 	for seed := range *histories {
 		m.playHistory(seed)

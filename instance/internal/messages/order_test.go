@@ -56,6 +56,7 @@ func TestListSelectsTheExactOrderKey(t *testing.T) {
 }
 
 func TestShortListCountsOnlyTheRunsOfItsOrderKey(t *testing.T) {
+	t.Parallel()
 	m := newMaster(t)
 	for i := range 3000 {
 		run := flowapi.Run{Workflow: "w", ID: fmt.Sprint(i), OrderKey: fmt.Sprint(i % 100)}

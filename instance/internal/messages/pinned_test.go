@@ -18,6 +18,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/workflow/runs"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/test/cachetest"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // pinnedFile has the values that the releases have left in test/compat/stored, and a sample of those that the models of
@@ -40,8 +41,13 @@ type pinnedEntry struct {
 }
 
 func TestStoredValuesAreShownAsPinned(t *testing.T) {
+	t.Parallel()
 	all := readPinned(t)
 	isRecording := os.Getenv("UPDATE_GOLDEN") != ""
+	step := system.Count(5, 1)
+	if isRecording {
+		step = 1
+	}
 
 	for _, pinned := range all {
 		synctest.Test(t, func(t *testing.T) {
@@ -49,7 +55,7 @@ func TestStoredValuesAreShownAsPinned(t *testing.T) {
 			time.Sleep(time.Until(time.Date(2027, time.January, 9, 0, 0, 0, 0, time.UTC)))
 			a := loneMasterWith(t, pinned.Entries)
 
-			for i := range pinned.Entries {
+			for i := 0; i < len(pinned.Entries); i += step {
 				e := &pinned.Entries[i]
 				for at, age := range []time.Duration{0, time.Hour} {
 					a.clockOffset = age

@@ -9,6 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // withOldAttempts returns a cluster in which two orders began to ship minutes ago. The program of "cut-off" has ended,
@@ -68,6 +69,7 @@ func TestSlaveThatCannotAskListsAnAttemptWithoutAdvice(t *testing.T) {
 }
 
 func TestSlaveDistrustsAnAnswerThatItsCopyHasNotReached(t *testing.T) {
+	system.MostlyWaits(t)
 	m := withOldAttempts(t)
 	m.slave.cfg.AskMaster = func(context.Context) ([]byte, error) { return []byte(`{"epoch":1,"n":1000000}`), nil }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // search returns a line for each thing that the next search of s finds. It omits times, which are not exact.
@@ -39,9 +40,10 @@ func (m *master) search(s *Sweeper) (lines []string) {
 }
 
 func TestSweeperFindsWhatANewOneFinds(t *testing.T) {
-	const histories = 600
+	t.Parallel()
+	histories := uint64(system.Count(300, 600))
 	m := newMaster(t)
-	for seed := range uint64(histories) {
+	for seed := range histories {
 		m.playHistory(seed)
 	}
 
@@ -92,6 +94,7 @@ func TestSweeperNoticesWhatWritesNoMessage(t *testing.T) {
 }
 
 func TestSweeperReadsNoRestingMessageAgain(t *testing.T) {
+	t.Parallel()
 	m := newMaster(t)
 	for i := range 600 {
 		m.charge(fmt.Sprint(i), io.EOF)

@@ -76,6 +76,7 @@ func TestLooseEndsLastUntilTheyAreRetriedOrAcknowledged(t *testing.T) {
 }
 
 func TestAdoptedMessageIsInDoubtOnceItsDivergedValueIsEvicted(t *testing.T) {
+	t.Parallel()
 	m := newMaster(t, func(cfg *cache.Config) { cfg.MaxBytes = 16 << 20 })
 	m.reportStep(admin.Step{
 		ID: "model", Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted,

@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/promtext"
 	"github.com/interlok-ha/interlok-ha/internal/message/meter"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // openAlone returns a profile that does not run, and has no peers.
@@ -139,6 +140,7 @@ func fillWeek(p *Profile, steps int, slowestID string) {
 func (s *store) bytes() int { return s.shelves[minutes].size + s.shelves[hours].size }
 
 func TestWeekOf200StepsFitsAndMoreDropTheOldest(t *testing.T) {
+	system.Bulky(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := openAlone(t)
 		fillWeek(p, 200, uuid)

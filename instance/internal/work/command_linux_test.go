@@ -18,6 +18,9 @@ import (
 
 func TestMain(m *testing.M) {
 	signal.Reset()
+	if !system.Wanted() {
+		system.WaitTogether()
+	}
 	os.Exit(m.Run())
 }
 
