@@ -143,7 +143,6 @@ func markdown(h header, all []*trial, m map[[2]string]*cell, missing []string) s
 		}
 		last = c.name
 	}
-	p("\n## Number of runs\n\n%s", grid(used(all), m, (*cell).runs))
 	p("\nWritten by `make bench-failover` on %s: %d cores, load %s before and %s after; one cluster at a time.\n",
 		h.began.UTC().Format(time.DateOnly), runtime.NumCPU(), h.loadBefore, h.loadAfter)
 	return s.String()

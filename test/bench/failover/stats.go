@@ -39,14 +39,6 @@ func (c *cell) median() string {
 	return ms(c.took.median())
 }
 
-// runs returns the number of runs in which a takeover time was measured, as text for the table.
-func (c *cell) runs() string {
-	if !c.measured() {
-		return ""
-	}
-	return fmt.Sprint(len(c.took))
-}
-
 // twoMasters is the longest time that two acted at once, for the table.
 func (c *cell) twoMasters() string {
 	switch {
