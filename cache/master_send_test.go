@@ -207,6 +207,7 @@ func TestIdleStreamGetsAPingInEachInterval(t *testing.T) {
 			m := newSteppedMaster(t, c.config)
 			f := m.connectSlave(1, func(h *hello) { h.noCopy = c.noCopy })
 			m.startCall(f.send)
+			m.wantSent(f, "at the start", frame.Ping)
 
 			for range 2 {
 				time.Sleep(c.interval - 1)
@@ -315,6 +316,8 @@ func TestSmallBatchBehindAnUnacknowledgedFrameIsSentAfterItsDelay(t *testing.T) 
 		m := newSteppedMaster(t)
 		f := m.slaveInSync(1)
 		m.startCall(f.send)
+		m.wantSent(f, "at the start", frame.Ping)
+
 		m.put("k", "first")
 		m.wantSent(f, "after the first put", frame.Live)
 
@@ -425,6 +428,8 @@ func TestCallerThatBeginsToWaitWakesTheSenderOfACollectedRecord(t *testing.T) {
 		m := newSteppedMaster(t)
 		f := m.slaveInSync(1)
 		m.startCall(f.send)
+		m.wantSent(f, "at the start", frame.Ping)
+
 		m.put("k", "first")
 		m.wantSent(f, "after the first put", frame.Live)
 
