@@ -45,7 +45,6 @@ func deliverOrders(count int, done chan<- struct{}) func(context.Context, *Maste
 }
 
 func TestProfileOutlivesItsMasterAndARestart(t *testing.T) {
-	system.Bulky(t)
 	t.Parallel()
 	c := newCluster(t)
 	const calm = "failover.retries=20" // a lease that a busy machine keeps
