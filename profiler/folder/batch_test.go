@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // withBatch runs a test while the file "b" is being delivered, and "c", "d" and "e" wait in its batch. The file "a" has
@@ -86,7 +87,7 @@ func TestReturnedFileReplacesNoUploadAndKeepsTheOrder(t *testing.T) {
 
 func TestPowerCutWhileTheBatchReturnsKeepsTheOrder(t *testing.T) {
 	for _, cut := range cuts {
-		for calls := 1; calls <= 9; calls++ {
+		for calls := 1; calls <= 9; calls += system.Count(4, 1) {
 			withBatch(t, func(r *rig, release func()) {
 				o := r.cutPowerAfter(calls)
 				r.ledger.Drain(time.Minute)

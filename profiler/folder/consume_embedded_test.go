@@ -13,6 +13,7 @@ import (
 
 // This test is not in package adapter, because the modules that import it would get the cache into their go.sum.
 func TestEmbeddedConsumerOpensOnlyDuringATerm(t *testing.T) {
+	system.Bulky(t) // TestWhoMayConsume of package adapter checks the rule without a cluster.
 	system.MostlyWaits(t)
 	c := hatest.New(t, 2, ha.Config{Lease: 2 * time.Second}, nil)
 	open := func(i *hatest.Instance) error {

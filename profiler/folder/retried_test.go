@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // failFiles lets count files fail for good, and returns their names in the order of their delivery.
@@ -61,8 +62,10 @@ func TestRetriedFileCostsTheSameBesideManyOthers(t *testing.T) {
 		return perFile
 	}
 
-	if few, many := allocationsPerFile(40), allocationsPerFile(200); many > few*12/10 {
-		t.Errorf("one of 200 retried files takes %d allocations, want about the %d of one of 40", many, few)
+	count := system.Count(80, 200)
+	if few, many := allocationsPerFile(count/5), allocationsPerFile(count); many > few*12/10 {
+		t.Errorf("one of %d retried files takes %d allocations, want about the %d of one of %d",
+			count, many, few, count/5)
 	}
 }
 
