@@ -2,12 +2,15 @@ package runs
 
 import (
 	"fmt"
+	"net/netip"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
+	"github.com/interlok-ha/interlok-ha/test/cachetest"
 )
 
 // unreadTerm returns a term that has read nothing yet. Its cache has the run "open", and the runs "0", "1" and so on,
@@ -104,8 +107,18 @@ func TestRemovedSleeperIsForgotten(t *testing.T) {
 // Both sides of a split are master. The run that one of them completes is done on the other afterwards, with the pages
 // of its journal.
 func TestRunThatIsDoneOnTheOtherSideOfASplitStaysDone(t *testing.T) {
-	t.Parallel()
-	a, b := pair(t, func(cfg *cache.Config) { cfg.CommitsInMemory = true })
+	synctest.Test(t, finishOnTheOtherSide)
+}
+
+func finishOnTheOtherSide(t *testing.T) {
+	t.Cleanup(func() { time.Sleep(time.Hour) }) // The timers of memberlist end.
+	fabric, began := cachetest.NewFabric(1), time.Now()
+	a, b := pair(t, func(cfg *cache.Config) {
+		host := fabric.Host(cfg.Name)
+		cfg.Network, cfg.Bind = host, netip.AddrPortFrom(host.Addr(), cachetest.Port)
+		cfg.Now = func() time.Duration { return time.Since(began) }
+		cfg.CommitsInMemory = true
+	})
 	a.start("1")
 
 	term := cache.Reign{Epoch: 2, Instance: b.cache().Instance()}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/flow"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // firstChild is the id of the child that the run k1 of the workflow w has started.
@@ -91,7 +92,7 @@ func TestGivenUpCompensationKeepsTheTurnWithoutTheParentsRecord(t *testing.T) {
 			time.Sleep(time.Second)
 			l.forgetEntry("flow/w/k1")
 			l.struck <- handsOver
-			got.expectAfter(t, time.Hour, "")
+			got.expectAfter(t, time.Duration(system.Count(10, 60))*time.Minute, "")
 
 			l.expectAhead("flow/w/k2", "child/"+firstChild)
 			l.expectProblem(`keeps the turn of its cancelled ancestor "k1" of the workflow "w"`, true)

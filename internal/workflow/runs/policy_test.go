@@ -130,7 +130,7 @@ func TestDeadlineAroundSleepsDoesNotStopTheRun(t *testing.T) {
 }
 
 func TestCancelledRunCompensatesDespiteAFaultAtEachWrite(t *testing.T) {
-	for write := range 20 {
+	for write := 0; write < 20; write += system.Count(3, 1) {
 		for _, how := range []string{diesKeeping, diesLosing, programDies, handsOver} {
 			synctest.Test(t, func(t *testing.T) {
 				var s ledger
