@@ -23,6 +23,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 	"github.com/interlok-ha/interlok-ha/test/leaks"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -78,10 +79,13 @@ func TestScripts(t *testing.T) {
 			return nil
 		},
 		Condition: func(word string) (bool, error) {
-			if word != "system" {
-				return false, fmt.Errorf("unknown condition %q", word)
+			switch word {
+			case "system":
+				return system.Wanted(), nil
+			case "plain":
+				return !system.Wanted() && !effort.Thorough(), nil
 			}
-			return system.Wanted(), nil
+			return false, fmt.Errorf("unknown condition %q", word)
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"fakenode": startFake,
