@@ -139,11 +139,24 @@ func fillWeek(p *Profile, steps int, slowestID string) {
 
 func (s *store) bytes() int { return s.shelves[minutes].size + s.shelves[hours].size }
 
+// shrinkStore divides the room of the store until the test ends, and returns the divisor. The test divides its steps by
+// it too, because it takes a second to fill the real room. The divisor is 1 unless the run is plain.
+func shrinkStore(t *testing.T) (divisor int) {
+	original := scales
+	t.Cleanup(func() { scales = original })
+
+	divisor = system.Count(8, 1)
+	for s := range scales {
+		scales[s].room /= divisor
+	}
+	return divisor
+}
+
 func TestWeekOf200StepsFitsAndMoreDropTheOldest(t *testing.T) {
-	system.Bulky(t)
+	divisor := shrinkStore(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := openAlone(t)
-		fillWeek(p, 200, uuid)
+		fillWeek(p, 200/divisor, uuid)
 		pages := p.store.all()
 		isHourWithoutIDs := func(p *page) bool { return p.Scale == hours && p.idBytes == 0 }
 		if len(pages) != 169+181 || slices.ContainsFunc(pages, isHourWithoutIDs) {
@@ -151,12 +164,14 @@ func TestWeekOf200StepsFitsAndMoreDropTheOldest(t *testing.T) {
 		}
 
 		p = openAlone(t)
-		fillWeek(p, maxSteps, uuid)
+		fillWeek(p, maxSteps/divisor, uuid)
 		kept, _ := p.store.since(hours, time.Time{})
 		oldest := header{Scale: hours, Start: time.Now().Add(-scales[hours].kept).Unix(), Version: 1}
-		if p.store.bytes() > 16<<20 || !kept[len(kept)-1].start().Equal(time.Now()) || p.store.lacks(oldest) {
-			t.Errorf("%d hours take %d bytes; want the newest within 16 MiB, and no fetch of older ones",
-				len(kept), p.store.bytes())
+		room := 16 << 20 / divisor
+		hasNewest := kept[len(kept)-1].start().Equal(time.Now())
+		if len(kept) >= 169 || p.store.bytes() > room || !hasNewest || p.store.lacks(oldest) {
+			t.Errorf("%d hours take %d bytes; want only the newest within %d bytes, and no fetch of older ones",
+				len(kept), p.store.bytes(), room)
 		}
 	})
 }
@@ -213,14 +228,15 @@ func TestEachMaximumNamesItsMessageForAWeek(t *testing.T) {
 }
 
 func TestIDsGiveWayBeforeFigures(t *testing.T) {
+	divisor := shrinkStore(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := openAlone(t)
-		fillWeek(p, 200, strings.Repeat("x", 200))
+		fillWeek(p, 200/divisor, strings.Repeat("x", 200))
 
 		pages, _ := p.store.since(hours, time.Time{})
 		oldest, newest := pages[0], pages[len(pages)-1]
-		if len(p.store.all()) != 169+181 || p.store.bytes() > 16<<20 {
-			t.Errorf("%d pages take %d bytes, want all within 16 MiB", len(p.store.all()), p.store.bytes())
+		if room := 16 << 20 / divisor; len(p.store.all()) != 169+181 || p.store.bytes() > room {
+			t.Errorf("%d pages take %d bytes, want all within %d", len(p.store.all()), p.store.bytes(), room)
 		}
 		if oldest.idBytes != 0 || newest.idBytes == 0 {
 			t.Errorf("ids take %d bytes in the oldest hour and %d in the newest, want only the newest to have any",
