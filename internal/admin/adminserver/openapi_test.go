@@ -860,11 +860,14 @@ func TestOpenAPIAnswers(t *testing.T) {
 	tried := map[string]bool{}
 	for _, op := range operations {
 		for _, method := range everyMethod {
-			for _, try := range op.tries {
+			for i, try := range op.tries {
 				own := slices.Contains(strings.Fields(op.methods), method)
 				if !own && (slices.Contains(methods[op.path], method) ||
 					op.path == digestPath && slices.Contains(methods["/v1/cache/{cache}/{key}"], method)) {
 					continue // another operation of the path
+				}
+				if !own && i >= system.Count(1, len(op.tries)) {
+					continue
 				}
 				ctx, cancel := context.WithCancel(t.Context())
 				w := httptest.NewRecorder()

@@ -240,6 +240,7 @@ func TestHeaderLimit(t *testing.T) {
 // A request that is not sent to its end is not waited for; an order that takes
 // longer than that is.
 func TestReadTimeout(t *testing.T) {
+	system.MostlyWaits(t)
 	node := newFakeNode()
 	node.hang = true
 	path, _ := serve(t, node, func(s *Server) { s.read = 50 * time.Millisecond })
@@ -302,6 +303,7 @@ func TestEventsStream(t *testing.T) {
 
 // A stream has no read timeout, though its request had one.
 func TestEventsOutliveReadTimeout(t *testing.T) {
+	system.MostlyWaits(t)
 	node := newFakeNode()
 	path, _ := serve(t, node, func(s *Server) { s.read = 50 * time.Millisecond })
 	next, done := pull(adminclient.New(path).Events(t.Context()))
