@@ -34,7 +34,7 @@ func Example() {
 		if _, err := flow.Step(ctx, "charge", charge); err != nil {
 			return "", err
 		}
-		parcel, err := flow.Step(ctx, "ship", ship)
+		parcel, err := flow.Step(ctx, "ship", ship, flow.Backoff(10*time.Millisecond))
 		return item + " in " + parcel, err
 	})
 

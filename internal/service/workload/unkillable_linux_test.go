@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -43,7 +44,9 @@ func TestProcessThatOutlivesItsKillIsReported(t *testing.T) {
 }
 
 // A plain folder imitates a cgroup whose container does not end.
-func TestContainerThatOutlivesItsKillIsReported(t *testing.T) {
+func TestContainerThatOutlivesItsKillIsReported(t *testing.T) { synctest.Test(t, outliveTheKill) }
+
+func outliveTheKill(t *testing.T) {
 	dir := t.TempDir()
 	events := filepath.Join(dir, "cgroup.events")
 	if err := os.WriteFile(events, []byte("populated 1\n"), 0o600); err != nil {
