@@ -34,6 +34,7 @@ func TestJavaIsDueIfTheClientOrItsRoutesHaveChanged(t *testing.T) {
 		"flow/items.go":                     "not due",
 	} {
 		t.Run(changed, func(t *testing.T) {
+			t.Parallel()
 			cmd := exec.Command("bash", "-ec", javaAfterChange, "bash", changed)
 			cmd.Dir = t.TempDir()
 			if err := os.CopyFS(filepath.Join(cmd.Dir, ".ci"), os.DirFS("../../.ci")); err != nil {

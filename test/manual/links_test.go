@@ -122,8 +122,13 @@ func TestLinks(t *testing.T) {
 		}
 	}
 	for _, name := range filesOf(t, ".go", ".py", ".java", ".sh", ".toml", ".yml", ".service", ".properties", ".js") {
-		for _, to := range mention.FindAllString(read(t, name), -1) {
-			follow(name, ".", to)
+		for line := range strings.Lines(read(t, name)) {
+			if !strings.Contains(line, "docs/") { // This is much faster than the regular expression.
+				continue
+			}
+			for _, to := range mention.FindAllString(line, -1) {
+				follow(name, ".", to)
+			}
 		}
 	}
 }

@@ -185,15 +185,27 @@ func TestRecordingsNameNoMachine(t *testing.T) {
 		}
 
 		text := contentOf(path)
-		for _, found := range absolutePath.FindAllStringSubmatch(text, -1) {
+		for _, found := range absolutePath.FindAllStringSubmatch(linesWithSlash(text), -1) {
 			if name := found[1] + found[2]; !neutral.MatchString(name) {
 				t.Errorf("%s has the path %s", path, name)
 			}
 		}
-		if isDistinctive && host.MatchString(text) {
+		if isDistinctive && strings.Contains(text, hostname) && host.MatchString(text) {
 			t.Errorf("%s has the name of this host", path)
 		}
 	}
+}
+
+// linesWithSlash returns the lines of a text that can have a path. A zero byte ends a line too. A regular expression
+// would take seconds for the whole of the archives.
+func linesWithSlash(text string) string {
+	var lines []string
+	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == 0 || r == '\n' }) {
+		if strings.Contains(line, "/") {
+			lines = append(lines, line)
+		}
+	}
+	return strings.Join(lines, "\n")
 }
 
 // contentOf returns the content of a file or a folder, without any compression.

@@ -14,11 +14,15 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/system"
+	"github.com/interlok-ha/interlok-ha/test/tempdir"
 )
 
 func TestMain(m *testing.M) {
 	lab.PollSlowly()
-	os.Exit(lab.Main(m, system.Wanted()))
+	removeTempDirs := tempdir.KeepInMemory()
+	code := lab.Main(m, system.Wanted())
+	removeTempDirs()
+	os.Exit(code)
 }
 
 func todaysPrograms(t *testing.T) programs {
