@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"os"
@@ -138,5 +139,30 @@ func TestNotify(t *testing.T) {
 			t.Errorf("%s: what it left in the background is %d, %+v", script, pid, p)
 		}
 		_ = unix.Kill(pid, unix.SIGKILL)
+	}
+}
+
+func TestNotifyKillsTheCommandItselfWhenItsContextEnds(t *testing.T) {
+	started := filepath.Join(t.TempDir(), "started")
+	if err := unix.Mkfifo(started, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	result := make(chan error, 1)
+	go func() { result <- Notify(ctx, time.Hour, shell("echo $$ >"+started+"; exec sleep 60"), os.Environ()) }()
+
+	line, err := os.ReadFile(started)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cancel()
+	<-result
+
+	pid := number(bytes.TrimSpace(line))
+	var table procTable
+	if p, exists := table.read(pid); pid == 0 || (exists && !p.dead()) {
+		t.Errorf("the command with the process id %d still runs, want it killed", pid)
 	}
 }

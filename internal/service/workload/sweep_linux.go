@@ -67,11 +67,11 @@ func ReapOrphans(ctx context.Context) {
 // death of the keeper, the helper process that supervises COMMAND. It kills these processes and their
 // descendants:
 //   - those that carry the command's marker in their environment (see runVariable)
-//   - after a health check, those in the session of the health command
+//   - after a health check, the health command itself and those in its session
 //   - after COMMAND, orphans that this process has adopted, such as a daemon that cleared its environment
 type sweeper struct {
 	mark    []byte
-	check   int    // session of the health command; 0 = this sweeper cleans up after a run of COMMAND, and kills adopted processes too
+	check   int    // process id of the health command; 0 = this sweeper cleans up after a run of COMMAND, and kills adopted processes too
 	born    uint64 // start time of the keeper process or of the health command; older processes are spared
 	self    int
 	session int
@@ -150,7 +150,8 @@ func (s *sweeper) shouldKill(p proc) bool {
 		if p.pid == s.self || p.start < s.born {
 			return false
 		}
-		if s.check > 0 && p.session == s.check {
+		// A notification or fence command has no session of its own, so its process id identifies it.
+		if s.check > 0 && (p.session == s.check || p.pid == s.check) {
 			return true
 		}
 		if children.known[p.pid] {
