@@ -178,6 +178,7 @@ func TestCompareMany(t *testing.T) {
 
 // While the master writes, the copies are compared at a common record, and only lasting differences are reported.
 func TestCompareUnderLoad(t *testing.T) {
+	system.Bulky(t)
 	system.MostlyWaits(t)
 	compareUnderLoad(t)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // pauseProof has the settings of an instance that neither restarts its election nor loses its lease when its process is
@@ -91,6 +92,7 @@ func TestTakenIsKept(t *testing.T) {
 // The work has died and was started again on the same master. What it had begun is no longer under way, so it
 // begins once more, but only once.
 func TestOnceAfterARestart(t *testing.T) {
+	system.Bulky(t)
 	t.Parallel()
 	c := newCluster(t)
 	masters, die := make(chan *Master, 8), make(chan error)

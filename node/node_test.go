@@ -28,6 +28,7 @@ func TestDrivers(t *testing.T) {
 
 // The exit code of a command arrives as this package's ExitError.
 func TestExitError(t *testing.T) {
+	system.Bulky(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("commands need Linux")
 	}
