@@ -29,8 +29,8 @@ type Amender interface {
 	// commits on disk, with which the cache delays such writes too. The message also has to have room to grow by so
 	// many bytes, and to be amendable in case another writer takes that room.
 	MayDelay(id string, growth int) bool
-	// SetDelayedWriter sets the function that makes the writes which MayDelay has permitted. Each method of cache.Named
-	// that changes an entry calls it first, without the cache's lock.
+	// SetDelayedWriter sets the function that makes the writes which MayDelay has permitted. Each put, write, swap and
+	// removal of cache.Named calls it first, without the cache's lock.
 	SetDelayedWriter(write func())
 	// WriteDelayed calls that function, if there is one.
 	WriteDelayed()

@@ -67,12 +67,15 @@ func ReapOrphans(ctx context.Context) {
 // death of the keeper, the helper process that supervises COMMAND. It kills these processes and their
 // descendants:
 //   - those that carry the command's marker in their environment (see runVariable)
-//   - after a health check, the health command itself and those in its session
+//   - after a health, notification or fence command, that command itself and those in its own session
 //   - after COMMAND, orphans that this process has adopted, such as a daemon that cleared its environment
 type sweeper struct {
+	// check is the process id of the health, notification or fence command. If it is 0, the sweeper cleans up after a
+	// run of COMMAND, and kills adopted processes too.
+	check int
+
 	mark    []byte
-	check   int    // process id of the health command; 0 = this sweeper cleans up after a run of COMMAND, and kills adopted processes too
-	born    uint64 // start time of the keeper process or of the health command; older processes are spared
+	born    uint64 // start time of the keeper process or of that command; older processes are spared
 	self    int
 	session int
 	table   procTable
