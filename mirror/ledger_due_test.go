@@ -174,7 +174,6 @@ func TestAgendaTakesAtMost100BytesForEachMessage(t *testing.T) {
 
 // A program may have a workflow for each of its customers, who come and go.
 func TestAgendaOfAFormerWorkflowTakesLittleMemory(t *testing.T) {
-	system.Bulky(t)
 	withMaster(t, func(t *testing.T, n *tinyNode) {
 		const workflows, messages = 100, 100
 		comeAndGo := func(workflow string) {

@@ -41,7 +41,8 @@ func (s *suite) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "sh", append(shell, args...)...)
 	cmd.Dir = s.dir
 	// A test that crashes leaves its files behind, so they go into the folder that is removed at the end.
-	cmd.Env = append(cmd.Environ(), "SYSTEM_TESTS=", "UPDATE_GOLDEN=", "TMPDIR="+filepath.Dir(s.program))
+	files := filepath.Dir(s.program)
+	cmd.Env = append(cmd.Environ(), "SYSTEM_TESTS=", "UPDATE_GOLDEN=", "TMPDIR="+files, "GOTMPDIR="+files)
 	return cmd
 }
 

@@ -1,9 +1,11 @@
 // Package tempdir keeps the folders of t.TempDir in memory during a plain `go test`, so that syncs take no time. System
-// tests and thorough runs use the disk.
+// tests, thorough runs and benchmarks use the disk.
 package tempdir
 
 import (
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/cache/fileio"
 	"github.com/interlok-ha/interlok-ha/test/effort"
@@ -18,7 +20,8 @@ const (
 // KeepInMemory is called by TestMain, and returns a function that removes the folders. It does nothing if the system
 // has no such file system with enough room, or if GOTMPDIR chooses another place.
 func KeepInMemory() (remove func()) {
-	isPlain := !system.Wanted() && !effort.Thorough()
+	measures := func(arg string) bool { return strings.HasPrefix(arg, "-test.bench") }
+	isPlain := !system.Wanted() && !effort.Thorough() && !slices.ContainsFunc(os.Args, measures)
 	if free, _ := fileio.FreeSpace(memory); !isPlain || free < room || os.Getenv("GOTMPDIR") != "" {
 		return func() {}
 	}

@@ -191,8 +191,12 @@ func TestSlowAnswer(t *testing.T) {
 				go func() { _, _ = io.Copy(io.Discard, there) }()
 				go func() { _, _ = there.Write(say) }()
 
+				began := time.Now()
 				if _, err := dialled(newTestGuard(t, "c", keyA), here); !errors.Is(err, os.ErrDeadlineExceeded) {
 					t.Error(err)
+				}
+				if took := time.Since(began); took > HandshakeTimeout {
+					t.Errorf("the dialler has waited for %v, want at most %v", took, HandshakeTimeout)
 				}
 			})
 		})

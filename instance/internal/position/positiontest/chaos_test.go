@@ -20,7 +20,7 @@ func chaos(t *testing.T, faults Faults, most int) {
 	seeds, step := *runs, 1
 	if seeds == 0 {
 		seeds, most = 1, effort.Count(3, 4)
-		step = 2
+		step = 3
 	}
 	bad := 0
 	checked := map[string]int{}
