@@ -43,7 +43,6 @@ func charging(charges *int, outcome *error) func(context.Context) error {
 }
 
 func TestHalfDoneOrderSurvivesOtherHooksInvalidRequestsAndACrash(t *testing.T) {
-	system.Bulky(t)
 	system.MostlyWaits(t)
 	c, terms := deliveringCluster(t)
 	first, p, charges, outcome := c.Master(), <-terms, 0, errors.New("no carrier")
