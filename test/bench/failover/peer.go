@@ -126,11 +126,9 @@ var hows = map[string]string{
 		"It does not ask Sentinel, so the time with two masters is how long the old server accepts writes. " +
 		"A client that follows Sentinel's announcements leaves that server earlier. " +
 		"There are three servers without persistence, and three Sentinels with a quorum of 2. " +
-		"The default is down after 30 s. One row sets `min-replicas-to-write` and `min-replicas-max-lag` to 1. " +
-		"SIGTERM does not hand over; an operator would send `SENTINEL FAILOVER` first, which is not measured.",
+		"The default is down after 30 s. One row sets `min-replicas-to-write` and `min-replicas-max-lag` to 1.",
 	"etcd election": "a program, from when Campaign returns until its session is done. " +
 		"It uses the member on its own node; crash, stop and freeze hit the program, not the member. " +
-		"Whether that member leads the others is left to chance; if it does, they need an election first. " +
 		"Each session has its own stream of renewals. The client checks for an expired session once a second, " +
 		"so two can act in a partition. A transaction on the election's key would protect writes to etcd. " +
 		"The members' election timeout is halved to 0.5 s, which allows this TTL. The default TTL is 60 s.",
