@@ -21,7 +21,7 @@ import (
 // summaries has a summary of the messages in each block of the cache's entries.
 type summaries struct {
 	mu     sync.Mutex // guards blocks, and lets one request update them at a time
-	blocks []summary
+	blocks []*summary
 }
 
 // summary counts the messages in one block of the cache's entries. It is replaced, and never changed.
@@ -35,6 +35,9 @@ type summary struct {
 	// hasOrderKeys says that the block has a run with an order key that is not done.
 	hasOrderKeys bool
 }
+
+// unread is the summary of each block that no request has read yet.
+var unread = new(summary)
 
 // group counts the messages of a block that have the same traits.
 type group struct {
@@ -61,21 +64,22 @@ func (a *API) traitsOf(m *kinds.Entry) traits {
 
 // summarise returns the blocks of the cache and their summaries. If ctx ends, the summaries are incomplete, and the
 // next call continues the work.
-func (a *API) summarise(ctx context.Context) (cachetypes.Blocks, []summary) {
+func (a *API) summarise(ctx context.Context) (cachetypes.Blocks, []*summary) {
 	return a.summariseWith(ctx, false)
 }
 
 // summariseWith is like summarise. With needsTimes, each summary has the index of times.
-func (a *API) summariseWith(ctx context.Context, needsTimes bool) (cachetypes.Blocks, []summary) {
+func (a *API) summariseWith(ctx context.Context, needsTimes bool) (cachetypes.Blocks, []*summary) {
 	s := &a.summaries
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	blocks := a.entries.Blocks()
-	all := make([]summary, len(blocks.Versions))
+	all := make([]*summary, len(blocks.Versions))
 	copy(all, s.blocks)
 	var stale []int
 	for i, version := range blocks.Versions {
+		all[i] = cmp.Or(all[i], unread)
 		isCurrent := version != 0 && version == all[i].version
 		isComplete := all[i].times != nil || !needsTimes
 		if !isCurrent || !isComplete {
@@ -104,8 +108,8 @@ func (a *API) summariseWith(ctx context.Context, needsTimes bool) (cachetypes.Bl
 const leastBlocksForReader = 32
 
 // summariseBlock reads the block with the index i.
-func (a *API) summariseBlock(blocks cachetypes.Blocks, i int, needsTimes bool) summary {
-	s := summary{version: blocks.Versions[i]}
+func (a *API) summariseBlock(blocks cachetypes.Blocks, i int, needsTimes bool) *summary {
+	s := &summary{version: blocks.Versions[i]}
 	if needsTimes {
 		s.times = newTimeIndex()
 	}

@@ -35,12 +35,13 @@ func (x *labelIndex) add(place byte, m *kinds.Entry) {
 
 // find returns the place of each message that has a label with this hash, or may have lost it.
 func (x labelIndex) find(hash uint32) []byte {
-	return append(x.placesOf(hash), x.placesOf(anyLabel)...)
+	first, _ := slices.BinarySearch(x, hash)
+	return append(x[first:].leadingPlaces(hash), x.leadingPlaces(anyLabel)...) // No hash sorts before anyLabel.
 }
 
-func (x labelIndex) placesOf(hash uint32) (places []byte) {
-	i, _ := slices.BinarySearch(x, hash)
-	for ; i < len(x) && x[i]&^placeBits == hash; i++ {
+// leadingPlaces returns the places of the numbers at the beginning of x that have this hash.
+func (x labelIndex) leadingPlaces(hash uint32) (places []byte) {
+	for i := 0; i < len(x) && x[i]&^placeBits == hash; i++ {
 		places = append(places, byte(x[i]))
 	}
 	return places
