@@ -17,8 +17,8 @@ const (
 	room   = 1 << 30 // Containers often have only 64 MiB there, which some tests would fill.
 )
 
-// KeepInMemory is called by TestMain, and returns a function that removes the folders. It does nothing if the system
-// has no such file system with enough room, or if GOTMPDIR chooses another place.
+// KeepInMemory makes t.TempDir create its folders in /dev/shm, and returns a function that removes them. Call it in
+// TestMain. It does nothing if /dev/shm is missing or has less than 1 GiB free, or if GOTMPDIR is set.
 func KeepInMemory() (remove func()) {
 	measures := func(arg string) bool { return strings.HasPrefix(arg, "-test.bench") }
 	isPlain := !system.Wanted() && !effort.Thorough() && !slices.ContainsFunc(os.Args, measures)

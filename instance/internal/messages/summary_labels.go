@@ -39,7 +39,8 @@ func (x labelIndex) find(hash uint32) []byte {
 	return append(x[first:].leadingPlaces(hash), x.leadingPlaces(anyLabel)...) // No hash sorts before anyLabel.
 }
 
-// leadingPlaces returns the places of the numbers at the beginning of x that have this hash.
+// leadingPlaces returns the places of the messages that have this hash. It reads x from its beginning, and stops at the
+// first other hash.
 func (x labelIndex) leadingPlaces(hash uint32) (places []byte) {
 	for i := 0; i < len(x) && x[i]&^placeBits == hash; i++ {
 		places = append(places, byte(x[i]))

@@ -29,12 +29,13 @@ type Amender interface {
 	// commits on disk, with which the cache delays such writes too. The message also has to have room to grow by so
 	// many bytes, and to be amendable in case another writer takes that room.
 	MayDelay(id string, growth int) bool
-	// SetDelayedWriter sets the function that makes the writes which MayDelay has permitted. Each put, write, swap and
-	// removal of cache.Named calls it first, without the cache's lock.
+	// SetDelayedWriter registers the function that stores all writes which were put off after MayDelay. A program's
+	// put, write, swap or removal calls that function first, without the cache's lock, and so cannot overtake them.
 	SetDelayedWriter(write func())
-	// WriteDelayed calls that function, if there is one.
+	// WriteDelayed stores the delayed writes, by calling the function that SetDelayedWriter has registered, if any.
 	WriteDelayed()
-	// Write is like cache.Named.Write, but does not call that function. So the caller may hold the ledger's lock.
+	// Write is like cache.Named.Write, but does not store the delayed writes first. Storing them takes the ledger's
+	// lock, so a caller that holds that lock has to use this method.
 	Write(ctx context.Context, key string, value []byte, inFlight bool) (Pos, error)
 	// Discard removes an entry, and waits neither for the delayed writes nor for slaves.
 	Discard(key string)

@@ -67,7 +67,7 @@ func ReapOrphans(ctx context.Context) {
 // death of the keeper, the helper process that supervises COMMAND. It kills these processes and their
 // descendants:
 //   - those that carry the command's marker in their environment (see runVariable)
-//   - after a health, notification or fence command, that command itself and those in its own session
+//   - a health, notification or fence command itself, and all processes in the session of a health command
 //   - after COMMAND, orphans that this process has adopted, such as a daemon that cleared its environment
 type sweeper struct {
 	// check is the process id of the health, notification or fence command. If it is 0, the sweeper cleans up after a
@@ -75,7 +75,7 @@ type sweeper struct {
 	check int
 
 	mark    []byte
-	born    uint64 // start time of the keeper process or of that command; older processes are spared
+	born    uint64 // start time of the keeper or of the swept command; older processes are spared
 	self    int
 	session int
 	table   procTable
