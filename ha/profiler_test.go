@@ -100,20 +100,36 @@ func TestOneWorkflowServesEachTermAndNoSlave(t *testing.T) {
 	refuses(last)
 }
 
+// fillMap puts ever smaller values until none fits, and returns their total size.
+func fillMap(t *testing.T, master *hatest.Instance) (stored int) {
+	t.Helper()
+	for n, size := 0, 1<<19; size > 0; n++ {
+		err := master.Put(t.Context(), strconv.Itoa(n), make([]byte, size))
+		switch {
+		case err == nil:
+			stored += size
+		case errors.Is(err, ha.ErrFull):
+			size /= 2
+		default:
+			t.Fatal(err)
+		}
+	}
+	return stored
+}
+
 func TestProfilerReservesRoomBesideAFullMap(t *testing.T) {
 	system.Bulky(t)
 	system.MostlyWaits(t)
 	// The lease is long, because the large puts can stall a busy machine.
 	cfg := ha.Config{Lease: 5 * time.Second, Set: []string{"failover.cache.max.bytes=16777216"}}
-	m := hatest.New(t, 1, cfg, nil).Master()
-	orders := m.Profiler().Workflow("orders")
-	for n, size := 0, 1<<19; size > 0; n++ {
-		if err := m.Put(t.Context(), strconv.Itoa(n), make([]byte, size)); errors.Is(err, ha.ErrFull) {
-			size /= 2
-		} else if err != nil {
-			t.Fatal(err)
-		}
+	withProfiler, without := hatest.New(t, 1, cfg, nil), hatest.New(t, 1, cfg, nil)
+	orders := withProfiler.Master().Profiler().Workflow("orders")
+
+	share := float64(fillMap(t, withProfiler.Master())) / float64(fillMap(t, without.Master()))
+	if share < 0.8 || share > 0.9 {
+		t.Errorf("beside a profiler the map stores %.2f of what it stores without one, want about 7/8", share)
 	}
+
 	var charges int
 	for range 2 {
 		if err := orders.Deliver(t.Context(), "o-17", charging(&charges, new(error))); err != nil || charges != 1 {
