@@ -125,8 +125,9 @@ func (l *life) join(h *host) bool {
 	case h.joined:
 	case p == nil:
 		l.note("%s joins", h.name)
-		cmd := h.setUpCommand("join", fmt.Sprint("--witness=", h.witness))
+		cmd := h.setUpCommand("join") // A clone keeps its settings, so it gets neither a flag nor a token.
 		if !h.isClone {
+			cmd.Args = append(cmd.Args, fmt.Sprint("--witness=", h.witness))
 			cmd.Stdin = strings.NewReader(l.token)
 		}
 		h.joining = h.start(cmd)
