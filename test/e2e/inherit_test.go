@@ -22,8 +22,15 @@ func TestAdviceWithoutQuorum(t *testing.T) {
 		_ = p.Workflow("orders", profiler.Once()).Do(t.Context(), "last", succeed)
 		os.Exit(0)
 	}
-	t.Run("elections", func(t *testing.T) { checkAdvice(t, lab.New(t, "failover.delay=100", "failover.retries=30")) })
-	t.Run("positions", func(t *testing.T) { checkAdvice(t, lab.NewPings(t, false, pings...)) })
+
+	// A successor distrusts its copy if it has stalled for half the socket timeout during the handover.
+	const patient = "failover.cache.socket.timeout=1000"
+	t.Run("elections", func(t *testing.T) {
+		checkAdvice(t, lab.New(t, "failover.delay=100", "failover.retries=30", patient))
+	})
+	t.Run("positions", func(t *testing.T) {
+		checkAdvice(t, lab.NewPings(t, false, append([]string{patient}, pings...)...))
+	})
 }
 
 func checkAdvice(t *testing.T, c *lab.Cluster) {
