@@ -10,8 +10,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/service/workload"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -65,5 +67,29 @@ func TestRolesAreTold(t *testing.T) {
 	b.Exit(soon)
 	if got := heard("b"); got[len(got)-1] != "stopped "+c.Name+" b .\n" {
 		t.Errorf("b was told %q, want it to have ended with stopped", got)
+	}
+}
+
+// A notification that hangs when the stop begins uses up its limit. The last one still has a whole limit of its own.
+func TestTheLastNotificationHasItsWholeTime(t *testing.T) {
+	t.Parallel()
+	c := lab.New(t, lab.Fast...)
+	slowly := int(workload.NotifyTimeout * 7 / 10 / time.Second)
+	script := fmt.Sprintf(`if test $1 = stopped; then sleep %d; touch $0/done; else touch $0/hangs; sleep 60; fi`, slowly)
+	exists := func(name string) bool {
+		_, err := os.Stat(filepath.Join(c.Dir, name))
+		return err == nil
+	}
+	a := c.Run(lab.Run{Name: "a", Set: []string{fmt.Sprintf("failover.notify.command=sh -c '%s' %s", script, c.Dir)}})
+	lab.Wait(t, "a notification hangs", soon, func() bool { return exists("hangs") })
+
+	a.Signal(syscall.SIGTERM)
+	a.Exit(soon)
+
+	if !exists("done") {
+		t.Error("the instance has exited before its last notification ended")
+	}
+	if a.Count("a part of this instance has not ended") > 0 {
+		t.Error("the instance has given up waiting for one of its parts")
 	}
 }
