@@ -23,8 +23,6 @@ func TestAdviceWithoutQuorum(t *testing.T) {
 		os.Exit(0)
 	}
 
-	// A successor distrusts its copy if it has stalled for half the socket timeout during the handover.
-	const patient = "failover.cache.socket.timeout=1000"
 	t.Run("elections", func(t *testing.T) {
 		checkAdvice(t, lab.New(t, "failover.delay=100", "failover.retries=30", patient))
 	})
