@@ -244,7 +244,7 @@ func writeCacheCounters(m *promtext.Metrics, c cache.Counters) {
 		"miss":   c.Misses,
 	})
 
-	counters(m, "cache_refused_total", "Connections and gossip packets that the cache refused, by cause.", "cause",
+	counters(m, "cache_refused_total", "Connections that the cache refused, by cause.", "cause",
 		map[string]uint64{
 			"key":       c.RefusedKey,
 			"cluster":   c.RefusedCluster,
