@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -416,7 +417,7 @@ func (n *tinyNode) fillArchive(count int) {
 }
 
 func TestLabelsCostATwentiethOfTheIDsAndOfTheResponses(t *testing.T) {
-	system.Bulky(t)
+	effort.Bulky(t)
 	for name, c := range map[string]struct {
 		messages, response, oldIDs int
 		maps                       *cache.Maps

@@ -14,7 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/promtext"
 	"github.com/interlok-ha/interlok-ha/internal/message/meter"
-	"github.com/interlok-ha/interlok-ha/test/system"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // openAlone returns a profile that does not run, and has no peers.
@@ -140,12 +140,12 @@ func fillWeek(p *Profile, steps int, slowestID string) {
 func (s *store) bytes() int { return s.shelves[minutes].size + s.shelves[hours].size }
 
 // shrinkStore divides the room of the store until the test ends, and returns the divisor. The test divides its steps by
-// it too, because it takes a second to fill the real room. The divisor is 1 unless the run is plain.
+// it too, because it takes a second to fill the real room. The divisor is 1 in a thorough run.
 func shrinkStore(t *testing.T) (divisor int) {
 	original := scales
 	t.Cleanup(func() { scales = original })
 
-	divisor = system.Count(8, 1)
+	divisor = effort.Count(8, 1)
 	for s := range scales {
 		scales[s].room /= divisor
 	}
