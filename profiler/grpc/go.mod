@@ -3,7 +3,7 @@ module github.com/interlok-ha/interlok-ha/profiler/grpc
 go 1.27.0
 
 require (
-	github.com/interlok-ha/interlok-ha v0.0.0-20270110062734-8a63f1a3d338
+	github.com/interlok-ha/interlok-ha v0.0.0-20270110073634-f8eb9d1e7ca1
 	go.uber.org/goleak v1.3.0
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20261221170044-6871568f69e5
 	google.golang.org/grpc v1.86.0

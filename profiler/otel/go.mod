@@ -4,7 +4,7 @@ go 1.27.0
 
 require (
 	github.com/hashicorp/golang-lru/v2 v2.0.7
-	github.com/interlok-ha/interlok-ha v0.0.0-20270110062734-8a63f1a3d338
+	github.com/interlok-ha/interlok-ha v0.0.0-20270110073634-f8eb9d1e7ca1
 	go.opentelemetry.io/otel v1.48.0
 	go.opentelemetry.io/otel/sdk v1.48.0
 	go.opentelemetry.io/otel/trace v1.48.0
