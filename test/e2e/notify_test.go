@@ -74,8 +74,9 @@ func TestRolesAreTold(t *testing.T) {
 func TestTheLastNotificationHasItsWholeTime(t *testing.T) {
 	t.Parallel()
 	c := lab.New(t, lab.Fast...)
-	slowly := int(workload.NotifyTimeout * 7 / 10 / time.Second)
-	script := fmt.Sprintf(`if test $1 = stopped; then sleep %d; touch $0/done; else touch $0/hangs; sleep 60; fi`, slowly)
+	seconds := int(workload.NotifyTimeout * 7 / 10 / time.Second)
+	script := fmt.Sprintf(
+		`if test $1 = stopped; then sleep %d; touch $0/done; else touch $0/hangs; sleep 60; fi`, seconds)
 	exists := func(name string) bool {
 		_, err := os.Stat(filepath.Join(c.Dir, name))
 		return err == nil
