@@ -21,9 +21,10 @@ func TestMain(m *testing.M) {
 // soon bounds what should happen at once, on a machine that is busy.
 const soon = time.Minute
 
-// patient is the socket timeout for tests whose successor has to trust its copy of the cache. Without a quorum, it does
-// so only if its last contact with the master was a fraction of that timeout ago. With the default, a stall of 60 ms
-// can be too long. After a crash it then waits for a lease, and after a handover it reports a possible loss.
+// patient sets a long socket timeout, so that a busy machine does not break a test of a takeover. Without a quorum, a
+// successor trusts its copy of the cache only if it has heard from the master recently. With the default timeout, a
+// stall of 60 ms can end that trust. The successor then waits for a lease after a crash, or reports a possible loss
+// after a handover.
 const patient = "failover.cache.socket.timeout=2000"
 
 // count is small by default and full with -full.
