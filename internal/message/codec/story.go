@@ -20,14 +20,13 @@ import (
 //	             plus 8 for a step, 16 if repeated
 //	    name, id, error: texts
 //	producers    like acts
-//	flags        number, which may be missing: 1 the story was dropped before, 2 the store may drop it
+//	flags        number, which may be missing: 1 the story was dropped before; 2 is stored, but no longer used
 //	changes      a count, left out if it is 0, and for each three numbers: kind (1 cancel, 2 retry), at, after
 //
 // An empty value stands for a story that was dropped. Readers skip further bytes and flags, because later versions may
 // add some.
 const (
 	storyDropped = 1
-	storySpare   = 2
 
 	actOutcomeMask = 7
 	actIsStep      = 8
@@ -80,9 +79,7 @@ func EncodeStory(s *record.Story) []byte {
 		b = appendActs(appendText(appendText(b, a.Instance), a.Error), a.Acts)
 	}
 	b = appendActs(b, s.Producers)
-
-	// UPGRADE(0.15.0): A master of that release frees the memory of a story only if it has the flag storySpare.
-	b = binary.AppendUvarint(b, flagIf(s.Dropped, storyDropped)|storySpare)
+	b = binary.AppendUvarint(b, flagIf(s.Dropped, storyDropped))
 	return appendChanges(b, s.Changes)
 }
 

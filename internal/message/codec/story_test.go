@@ -18,7 +18,7 @@ func TestStoryBytes(t *testing.T) {
 		},
 		Producers: []record.Act{{Name: "p", Outcome: record.Completed, IsStep: true}},
 	}
-	if got := EncodeStory(&want); string(got) != storyBytes+"\x02" {
+	if got := EncodeStory(&want); string(got) != storyBytes+"\x00" {
 		t.Errorf("the bytes are %q", got)
 	}
 	if got := parseStory([]byte(storyBytes + "later")); !reflect.DeepEqual(got, want) {
@@ -32,7 +32,7 @@ func TestStoryBytes(t *testing.T) {
 }
 
 func TestBytesOfAnOperatorsChanges(t *testing.T) {
-	const stored = "\x00\x00\x02" + "\x02" + "\x01\xe8\x07\x03" + "\x02\xd0\x0f\x03"
+	const stored = "\x00\x00\x00" + "\x02" + "\x01\xe8\x07\x03" + "\x02\xd0\x0f\x03"
 	want := record.Story{Changes: []record.Change{
 		{Kind: record.ChangeCancel, At: 1000, After: 3},
 		{Kind: record.ChangeRetry, At: 2000, After: 3},
@@ -41,8 +41,12 @@ func TestBytesOfAnOperatorsChanges(t *testing.T) {
 	if got := EncodeStory(&want); string(got) != stored {
 		t.Errorf("the bytes are %q, want %q", got, stored)
 	}
-	if got := parseStory([]byte(stored)); !reflect.DeepEqual(got, want) {
-		t.Errorf("the story is %+v, want %+v", got, want)
+
+	withUnusedFlag := "\x00\x00\x02" + stored[3:]
+	for _, b := range []string{stored, withUnusedFlag} {
+		if got := parseStory([]byte(b)); !reflect.DeepEqual(got, want) {
+			t.Errorf("the story of %q is %+v, want %+v", b, got, want)
+		}
 	}
 }
 

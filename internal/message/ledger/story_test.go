@@ -205,7 +205,7 @@ func TestStoryRemembersThatItWasDropped(t *testing.T) {
 	}
 
 	got := string(codec.EncodeStory(&record.Story{Dropped: true}))
-	if want := "\x00\x00\x03"; got != want {
+	if want := "\x00\x00\x01"; got != want {
 		t.Errorf("the bytes of the mark = %q, want %q", got, want)
 	}
 }
