@@ -24,20 +24,23 @@ func Freeze(t testing.TB, pids ...int) {
 	}
 }
 
-// Descendants are the live processes that run for an instance of the cluster:
-// keepers, commands and all they started. They are known by their environment.
+// Descendants returns the live processes that run for an instance of the cluster: keepers, commands, and all that
+// they have started.
 func (c *Cluster) Descendants() []int {
-	return slices.DeleteFunc(withVariable("INTERLOK_HA_CLUSTER="+c.Name), func(pid int) bool { return !Alive(pid) })
+	return slices.DeleteFunc(c.processes("INTERLOK_HA_CLUSTER="+c.Name), func(pid int) bool { return !Alive(pid) })
 }
 
-// withVariable returns the processes that were started with the variable, which is given as NAME=value.
-func withVariable(variable string) []int {
-	mark := []byte(variable + "\x00")
+// processes returns the processes that the cluster has started, and their descendants, if they have all the variables,
+// which are given as NAME=value. It recognises them by the cluster's folder, because another cluster on this machine
+// may have the same name.
+func (c *Cluster) processes(variables ...string) []int {
+	variables = append(variables, c.runtimeVariable())
 	files, _ := filepath.Glob("/proc/[0-9]*/environ")
 	var pids []int
 	for _, f := range files {
-		b, err := os.ReadFile(f) // empty for the dead
-		if err != nil || !bytes.Contains(b, mark) {
+		b, _ := os.ReadFile(f) // It is empty for a dead process.
+		environ := strings.Split(string(b), "\x00")
+		if slices.ContainsFunc(variables, func(v string) bool { return !slices.Contains(environ, v) }) {
 			continue
 		}
 		if pid, err := strconv.Atoi(filepath.Base(filepath.Dir(f))); err == nil {
@@ -52,7 +55,7 @@ func withVariable(variable string) []int {
 func (c *Cluster) killAll() {
 	var killed []int
 	Wait(c.t, "the end of all processes of "+c.Name, time.Minute, func() bool {
-		found := slices.Concat(withVariable(c.runtimeVariable()), c.Descendants())
+		found := c.processes()
 		for _, pid := range found {
 			_ = syscall.Kill(pid, syscall.SIGKILL)
 		}
