@@ -17,6 +17,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/service/workload"
 )
 
+// lastNoticeGrace is how long an immediate shutdown waits for the notification "stopped". That is enough for a script
+// whose receiver answers.
+const lastNoticeGrace = time.Second
+
 // notice holds the arguments for failover.notify.command: the new role and, on a master, the fencing token.
 type notice struct{ role, token string }
 
@@ -79,16 +83,16 @@ func (t *Notifier) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		select {
 		case change := <-t.next:
-			t.run(change, t.cfg.Now)
+			t.run(change, 0)
 		case <-ctx.Done():
 		}
 	}
-	t.run(notice{role: "stopped"}, nil)
+	t.run(notice{role: "stopped"}, lastNoticeGrace)
 	return nil
 }
 
-// run executes failover.notify.command once. It kills the command if the abort channel is closed.
-func (t *Notifier) run(change notice, abort <-chan struct{}) {
+// run executes failover.notify.command once. At an immediate shutdown, it kills the command after the grace period.
+func (t *Notifier) run(change notice, grace time.Duration) {
 	command := notifyCommand(t.cfg.Settings, change)
 	if len(command) == 0 {
 		return
@@ -98,8 +102,8 @@ func (t *Notifier) run(change notice, abort <-chan struct{}) {
 	defer cancel()
 	go func() {
 		select {
-		case <-abort:
-			cancel()
+		case <-t.cfg.Now:
+			time.AfterFunc(grace, cancel)
 		case <-ctx.Done():
 		}
 	}()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -48,6 +49,22 @@ func TestNoticesAtTheEnd(t *testing.T) {
 	}
 }
 
+func TestImmediateShutdownKillsALastNotificationThatHangs(t *testing.T) {
+	now := make(chan struct{})
+	close(now)
+	cfg := alone(&config.Settings{Notify: []string{"sh", "-c", "sleep 60"}})
+	n := NewNotifier(NotifierConfig{Settings: cfg.Settings, Environ: os.Environ(), Term: cfg.Term, Now: now})
+
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := n.Run(ctx); err != nil {
+		t.Fatal(err)
+	}
+	if got := n.Failure(); !strings.Contains(got, context.Canceled.Error()) {
+		t.Errorf("the notification has ended with %q, want it cancelled before its time limit", got)
+	}
+}
+
 // A notification gets the variables of the last term of its instance, also after that term has ended.
 func TestNotificationEnvironment(t *testing.T) {
 	system.Test(t)
@@ -57,7 +74,7 @@ func TestNotificationEnvironment(t *testing.T) {
 	n := NewNotifier(NotifierConfig{Settings: cfg.Settings, Token: token, Term: cfg.Term})
 	for _, state := range []heartbeat.State{heartbeat.StateSlave, heartbeat.StateMaster, heartbeat.StateSlave} {
 		n.Observe(election.Event{Type: election.EventState, State: state, Epoch: 7})
-		n.run(<-n.next, nil)
+		n.run(<-n.next, 0)
 	}
 	term := " a " + token(7) + " 00000000000000000007\n"
 	if got, _ := os.ReadFile(file); string(got) != "slave a\nmaster"+term+"slave"+term {

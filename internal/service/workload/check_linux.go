@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -32,8 +33,8 @@ func newCheck(cfg HealthConfig) (func(context.Context) error, error) {
 // outputSize is how many bytes of a health command's output are kept, to be logged if the command fails.
 const outputSize = 4 << 10
 
-// check executes a health or notification command until it exits or ctx ends, and then kills any processes
-// that it left behind. With cfg.leave set, a command that exits in time may leave processes running.
+// check executes a health or notification command until it exits or ctx ends, and then kills any processes that it left
+// behind. With cfg.leave set, a command that exits in time may leave processes running under its guard.
 func check(ctx context.Context, cfg HealthConfig, path string, left *sweeper) error {
 	// Stay on this thread, because the kernel sends the parent-death signal when the thread that forked
 	// the command ends.
@@ -44,9 +45,16 @@ func check(ctx context.Context, cfg HealthConfig, path string, left *sweeper) er
 	if err != nil {
 		return err
 	}
-	// Run notification commands in this process's session. A sweeper treats adopted children in other
-	// sessions as leftovers of the service, so it could kill a notification's background processes.
-	process, err := startChild(child{Path: path, Dir: cfg.Dir, Args: cfg.Command, Env: cfg.Env, Session: !cfg.leave, Death: unix.SIGKILL}, nil, write, write)
+	command := child{Path: path, Dir: cfg.Dir, Args: cfg.Command, Env: cfg.Env}
+	var process *os.Process
+	var guard *os.File
+	if cfg.leave {
+		process, guard, err = startGuard(command, write)
+	} else {
+		command.Session = true
+		command.Death = unix.SIGKILL
+		process, err = startChild(command, nil, write, write)
+	}
 	_ = write.Close()
 	if err != nil {
 		_ = read.Close()
@@ -61,29 +69,33 @@ func check(ctx context.Context, cfg HealthConfig, path string, left *sweeper) er
 		_ = read.Close()
 	}()
 	pid := process.Pid
-	defer forget(pid)
 	left.check = pid
 	left.born = startOf(pid)
 	sweep := sync.OnceFunc(func() { left.sweep(func(int) {}) })
 	inTime := context.AfterFunc(ctx, sweep)
-	// WNOWAIT leaves the ended process a zombie. Until it is reaped, the kernel gives its process id
-	// and session id to no other process.
-	for unix.Waitid(unix.P_PID, pid, nil, unix.WEXITED|unix.WNOWAIT, nil) == unix.EINTR {
+	if cfg.leave {
+		err = awaitGuarded(guard)
+		defer func() { go releaseGuard(process, guard) }()
+	} else {
+		// WNOWAIT leaves the ended process a zombie. Until it is reaped, the kernel gives its process id
+		// and session id to no other process.
+		for unix.Waitid(unix.P_PID, pid, nil, unix.WEXITED|unix.WNOWAIT, nil) == unix.EINTR {
+		}
 	}
 	timedOut := !inTime()
-	if timedOut || !cfg.leave {
+	if timedOut || !cfg.leave || errors.Is(err, errGuardLost) {
 		sweep() // if it runs already, this call waits for its end
 	}
-	state, err := process.Wait()
+	if !cfg.leave {
+		err = reapChild(process)
+	}
 	switch {
 	case timedOut:
 		err = ctx.Err()
-	case err == nil && state.Success():
+	case err == nil:
 		return nil
 	case CheckInterpreter(path) != nil: // A helper process or env(1) has run in place of the script.
 		return startError(cfg.Command[0], unix.ENOENT)
-	case err == nil:
-		err = &exec.ExitError{ProcessState: state}
 	}
 	_ = read.SetReadDeadline(time.Now().Add(time.Second))
 	<-said
@@ -92,4 +104,14 @@ func check(ctx context.Context, cfg HealthConfig, path string, left *sweeper) er
 		text = fmt.Sprintf(": %.200q", kept)
 	}
 	return fmt.Errorf("command %q: %w%s", cfg.Command[0], err, text)
+}
+
+// reapChild waits for a process of startChild, and returns an error unless it has succeeded.
+func reapChild(process *os.Process) error {
+	defer forget(process.Pid)
+	state, err := process.Wait()
+	if err == nil && !state.Success() {
+		return &exec.ExitError{ProcessState: state}
+	}
+	return err
 }

@@ -108,8 +108,8 @@ func Once(ctx context.Context, command, env []string) error {
 }
 
 // Notify runs a notification command and waits for its end. It kills a command that takes longer than wait.
-// Processes that the command started in the background go on. If the command hangs in the kernel, it cannot
-// be killed, and Notify returns although it still exists.
+// The command and its descendants end with this process, and background processes go on until then. If the command
+// hangs in the kernel, it cannot be killed, and Notify returns although it still exists.
 func Notify(ctx context.Context, wait time.Duration, command, env []string) error {
 	run, err := newCheck(HealthConfig{Command: command, Env: env, leave: true})
 	if err != nil {

@@ -40,6 +40,8 @@ func TestMain(m *testing.M) {
 			testMortal(os.Args[2], os.Args[3])
 		case "test-heir":
 			testHeir(os.Args[2])
+		case "test-notify":
+			testNotify(os.Args[2])
 		case "test-refuse":
 			testRefuse()
 		case "test-sleep":

@@ -67,11 +67,11 @@ func ReapOrphans(ctx context.Context) {
 // death of the keeper, the helper process that supervises COMMAND. It kills these processes and their
 // descendants:
 //   - those that carry the command's marker in their environment (see runVariable)
-//   - a health, notification or fence command itself, and all processes in the session of a health command
+//   - a health command or a guard itself, and all processes in the session of a health command
 //   - after COMMAND, orphans that this process has adopted, such as a daemon that cleared its environment
 type sweeper struct {
-	// check is the process id of the health, notification or fence command. If it is 0, the sweeper cleans up after a
-	// run of COMMAND, and kills adopted processes too.
+	// check is the process id of the health command or the guard. If it is 0, the sweeper cleans up after a run of
+	// COMMAND, and kills adopted processes too.
 	check int
 
 	mark    []byte
@@ -153,7 +153,7 @@ func (s *sweeper) shouldKill(p proc) bool {
 		if p.pid == s.self || p.start < s.born {
 			return false
 		}
-		// A notification or fence command has no session of its own, so its process id identifies it.
+		// The guard of a notification or fence command has no session of its own, so its process id identifies it.
 		if s.check > 0 && (p.session == s.check || p.pid == s.check) {
 			return true
 		}
