@@ -112,7 +112,7 @@ func hasVersionProblem(s admin.Status) bool {
 
 func TestStartBesideARecordedOldReleaseFails(t *testing.T) {
 	t.Run("without a level", func(t *testing.T) { wantStartRefusedBeside(t, "0.13.0") })
-	t.Run("with a low level", func(t *testing.T) { wantStartRefusedBeside(t, "0.14.0") })
+	t.Run("with a low level", func(t *testing.T) { wantStartRefusedBeside(t, "0.15.0") })
 }
 
 func wantStartRefusedBeside(t *testing.T, version string) {

@@ -12,11 +12,11 @@ const Version = "0.16.0"
 const (
 	// Level is the number that instances and programs announce to each other. It rises by one with each release, as
 	// soon as the work on that release begins.
-	Level = 16
+	Level = 17
 
 	// OldestLevel is the lowest level with which this build works.
-	OldestLevel = 15
+	OldestLevel = 16
 
 	// OldestVersion is the release that has OldestLevel.
-	OldestVersion = "0.15.0"
+	OldestVersion = "0.16.0"
 )

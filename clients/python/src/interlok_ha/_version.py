@@ -6,7 +6,7 @@ from ._errors import Error
 
 # These have the values of internal/release/release.go.
 VERSION = "0.16.0"
-LEVEL = 16
+LEVEL = 17
 
 ANNOUNCEMENT = f"Interlok-Ha-Version: {VERSION}\r\nInterlok-Ha-Level: {LEVEL}\r\n"
 

@@ -12,10 +12,9 @@ const receipt = "receipt-4711";
 // Each side returns a function that runs a message with so many effects, and returns how many of them have run.
 const sides = {
   async hooks() {
-    const { deliver, effect: exportedEffect } = await import(path);
+    const { deliver } = await import(path);
     return (id, effects) =>
-      deliver("orders", id, async (message) => {
-        const effect = message?.effect ?? exportedEffect; // Only 0.15.0 needs the latter.
+      deliver("orders", id, async ({ effect }) => {
         let ran = 0;
         for (let n = 0; n < effects; n++) {
           await effect("charge", () => (ran++, receipt), { id: n });

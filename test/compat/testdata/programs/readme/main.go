@@ -1,4 +1,4 @@
-// This is the sample in the README of the latest release. It prints to standard output, and its receipt has no time.
+// This program delivers and resumes an order. It prints to standard output, and its receipt has no time.
 package main
 
 import (

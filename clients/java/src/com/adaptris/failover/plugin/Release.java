@@ -4,7 +4,7 @@ package com.adaptris.failover.plugin;
 final class Release {
   // These have the values of internal/release/release.go.
   static final String VERSION = "0.16.0";
-  static final int LEVEL = 16;
+  static final int LEVEL = 17;
 
   static final String VERSION_HEADER = "Interlok-Ha-Version";
   static final String LEVEL_HEADER = "Interlok-Ha-Level";
