@@ -166,9 +166,6 @@ var groups = []group{
 	}},
 }
 
-// newWorks are those that the last release lacks, so that release is not measured.
-var newWorks = []string{"cli/slow", "dashboard/slow"}
-
 // rateTargets has the least rates that we want at each round trip, as multiples of the baseline's. Each other line in
 // which both sides do the same work should reach 1.
 var rateTargets = map[time.Duration]map[string]float64{

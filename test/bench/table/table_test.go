@@ -128,7 +128,7 @@ func (c *contest) measure(l *line) {
 	} else {
 		entrants = append(entrants, entrant{c.peer(l.baseline), load, &l.base})
 	}
-	if c.released != nil && !slices.Contains(newWorks, l.work) {
+	if c.released != nil {
 		entrants = append(entrants, entrant{c.released, load, &l.released})
 	}
 
