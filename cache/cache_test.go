@@ -259,6 +259,77 @@ func TestRunReportsABrokenListenerUnlessItsContextHasEnded(t *testing.T) {
 	}
 }
 
+func TestCacheIsSynchronousByDefault(t *testing.T) {
+	c, err := Open(Config{Cluster: "test", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+
+	if _, isSynchronous, _ := c.Standing(); !isSynchronous {
+		t.Error("a cache without a Spec is asynchronous, want it synchronous")
+	}
+}
+
+func TestRunSendsTheRestOfTheLogBeforeItReturns(t *testing.T) {
+	simulate(t, func(t *testing.T, sim *simulation) {
+		const puts = 5000
+		master, slave := sim.start("a", nil), sim.start("b", nil)
+		master.promote(1)
+		master.lead(1, slave)
+		for n := range puts {
+			master.put(fmt.Sprint("o-", n), "paid")
+		}
+
+		began := time.Now()
+		master.endRun()
+		if got := len(slave.contents()); got != puts {
+			t.Errorf("the slave has %d entries, want %d", got, puts)
+		}
+		if took := time.Since(began); took >= master.cfg.SocketTimeout {
+			t.Errorf("the stop took %v, want less than the socket timeout", took)
+		}
+	})
+}
+
+func TestStoppingMasterGivesUpOnASilentSlave(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t, synchronous)
+		m.slaveInSync(1)
+		put := func() error { return m.named().Put(t.Context(), "o-17", []byte("paid")) }
+		waiting := blockedInBubble(t, put)
+
+		began := time.Now()
+		m.finishLog()
+		if took := time.Since(began); took != steppedTimeout {
+			t.Errorf("the master waited for %v, want one socket timeout", took)
+		}
+		wantCallResult(t, "a put during the stop", put(), ErrClosed)
+
+		passTime(steppedTimeout)
+		m.dropSilentSlaves()
+		m.shutDown()
+		wantCallResult(t, "the put that the slave lacks", <-waiting, ErrOutcome)
+	})
+}
+
+func TestStoppingMasterDoesNotWaitForADisconnectedSlave(t *testing.T) {
+	simulate(t, func(t *testing.T, sim *simulation) {
+		master, slave := sim.start("a", synchronous), sim.start("b", synchronous)
+		master.promote(1)
+		master.lead(1, slave)
+		slave.Release()
+		waiting := blockedInBubble(t, func() error { return master.named().Put(t.Context(), "o-17", []byte("paid")) })
+
+		began := time.Now()
+		master.endRun()
+		if took := time.Since(began); took >= master.cfg.SocketTimeout {
+			t.Errorf("the stop took %v, want less than the socket timeout", took)
+		}
+		wantCallResult(t, "the put that the slave lacks", <-waiting, ErrOutcome)
+	})
+}
+
 func TestWritesFailWithErrClosedAfterTheShutdown(t *testing.T) {
 	a := openMaster(t)
 	a.shutDown()

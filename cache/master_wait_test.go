@@ -889,7 +889,7 @@ func TestWhyAWaitingPutEnds(t *testing.T) {
 		do   func(*instance)
 		want error
 	}{
-		"closed":   {func(a *instance) { a.stop() }, ErrClosed},
+		"closed":   {func(a *instance) { a.endRun() }, ErrClosed},
 		"released": {func(a *instance) { a.Release() }, ErrNotMaster},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -13,6 +13,14 @@ func combined(options ...func(*Config)) func(*Config) {
 	}
 }
 
+// asynchronousByDefault gives a test that has chosen no caches the default cache with puts that return at once, so
+// that the test can write while its slaves stand still.
+func asynchronousByDefault(cfg *Config) {
+	if len(cfg.Caches) == 0 {
+		cfg.Caches = []Spec{{Name: DefaultName, MaxEntries: 100_000, MessagesOnly: true, Eternal: true}}
+	}
+}
+
 // withID replaces the random id of the instance.
 func withID(id byte) func(*Config) { return func(cfg *Config) { cfg.Instance = InstanceID{id} } }
 

@@ -52,7 +52,7 @@ type instance struct {
 	onSync map[string]func() error // runs in place of the next sync of a file
 
 	// These fields are set by start.
-	stop        func()     // ends Run, and waits for it
+	endRun      func()     // ends the context of Run, and waits until Run has returned
 	deliveredMu sync.Mutex // guards delivered
 	delivered   []Event    // the events that Config.OnEvent has received
 }
@@ -73,6 +73,7 @@ func openCache(t *testing.T, options ...func(*Config)) *instance {
 		OnEvent:  func(Event) {},
 	}
 	combined(options...)(&cfg)
+	asynchronousByDefault(&cfg)
 
 	c, err := Open(cfg)
 	if err != nil {
@@ -100,6 +101,7 @@ func start(t *testing.T, name string, change func(*Config)) *instance {
 	if change != nil {
 		change(&cfg)
 	}
+	asynchronousByDefault(&cfg)
 	c, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -108,7 +110,7 @@ func start(t *testing.T, name string, change func(*Config)) *instance {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- c.Run(ctx) }()
-	i.stop = sync.OnceFunc(func() {
+	i.endRun = sync.OnceFunc(func() {
 		cancel()
 		if err := <-done; err != nil {
 			t.Errorf("%s: Run: %v", name, err)
@@ -118,9 +120,15 @@ func start(t *testing.T, name string, change func(*Config)) *instance {
 	return i
 }
 
+// stop is endRun for a master that does not wait for its slaves, like that of an instance.
+func (i *instance) stop() {
+	i.Release()
+	i.endRun()
+}
+
 // countEvents returns how many events of a type a running cache has delivered.
 func (i *instance) countEvents(typ EventType) int {
-	if i.stop == nil {
+	if i.endRun == nil {
 		i.t.Fatal("a cache that does not run delivers no events; use emitted")
 	}
 
@@ -629,7 +637,7 @@ func runInBubble(t *testing.T, name string, test func(*testing.T)) {
 
 // requireQueuedEvents ends the test if events do not stay in the queue. A check for their absence would always pass.
 func (i *instance) requireQueuedEvents() {
-	if i.stop != nil {
+	if i.endRun != nil {
 		i.t.Fatal("a running cache empties its queue of events; use countEvents")
 	}
 }
