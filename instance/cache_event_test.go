@@ -19,7 +19,7 @@ func TestOneDeathIsLoggedOnce(t *testing.T) {
 	var log bytes.Buffer
 	n.cfg.Log = zerolog.New(&log)
 	for _, peer := range []byte{1, 1, 2} {
-		n.informElection(cache.Event{Type: cache.EventObituary, Peer: cache.InstanceID{peer}})
+		n.screenCacheEvent(cache.Event{Type: cache.EventObituary, Peer: cache.InstanceID{peer}})
 	}
 	if lines := strings.Count(log.String(), "\n"); lines != 2 {
 		t.Errorf("two deaths, one of them heard twice, have %d lines:\n%s", lines, log.String())

@@ -34,6 +34,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/listen"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/replica"
 )
 
 // This file has the groups of fields that [Node] embeds.
@@ -74,6 +75,7 @@ type networkParts struct {
 // cacheParts hold this instance's copy of the replicated cache.
 type cacheParts struct {
 	cache           cache.Internal             // the copy itself
+	replica         *replica.Replica           // joins the copy with the election
 	caches          cacheapi.API               // answers the API's requests for entries
 	cacheAddr       atomic.Pointer[netip.Addr] // address at which the cache listens; nil if the settings name one
 	cacheCannotMove atomic.Bool                // whether the cache cannot listen at its interface's new address yet

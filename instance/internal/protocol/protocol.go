@@ -23,6 +23,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/host/statedir"
 	"github.com/interlok-ha/interlok-ha/internal/network/mcast"
 	"github.com/interlok-ha/interlok-ha/listen"
+	"github.com/interlok-ha/interlok-ha/replica"
 )
 
 // Config holds what a protocol needs from its instance. The functions are first called after New has returned.
@@ -108,8 +109,8 @@ type Network struct {
 
 // Replication makes the terms of the cache follow those of the state machine.
 type Replication interface {
-	// OpenCache adds the protocol's settings to cfg, and opens the cache. Call it after Transport.Open.
-	OpenCache(cfg cache.Config) (*cache.Cache, error)
+	// OpenCache adds the protocol's settings to cfg, and opens the cache of r. Call it after Transport.Open.
+	OpenCache(r *replica.Replica, cfg cache.Config) (*cache.Cache, error)
 	// ObserveCache receives each event of the cache.
 	ObserveCache(cache.Event)
 	// Barrier returns the cache's epoch for a term that is about to begin, and the addresses of the caches from

@@ -1,4 +1,4 @@
-package instance
+package replica
 
 import (
 	"net/netip"
@@ -7,10 +7,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
 	"github.com/interlok-ha/interlok-ha/test/cachetest"
 )
 
@@ -45,9 +43,9 @@ func TestSuccessorContactsNoPeerOnlyIfItHasTheWholeSealedLog(t *testing.T) {
 					e.To = heartbeat.LogPos(sealed)
 				}
 
-				elections := protocol.New(protocol.Config{Settings: &config.Settings{}})
-				n := &Node{cache: successor.Cache.Internal(), protocol: elections}
-				if got := n.pullLog(e); got != sealed {
+				r := New(Config{})
+				r.cache = successor.Cache.Internal()
+				if got := r.pullLog(e); got != sealed {
 					t.Errorf("position after the pull = %v, want %v", got, sealed)
 				}
 
