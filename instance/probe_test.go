@@ -3,7 +3,6 @@ package instance
 import (
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )

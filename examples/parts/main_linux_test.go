@@ -84,6 +84,7 @@ func (c *cluster) start(name string) {
 		"INTERLOK_HA_FAILOVER_INTERFACE=eth0",
 		"INTERLOK_HA_FAILOVER_CACHE_BIND=" + c.address(name) + ":2712",
 		"INTERLOK_HA_FAILOVER_RETRIES=8",
+		"INTERLOK_HA_FAILOVER_KEY=none",
 		fmt.Sprint("INTERLOK_HA_FAILOVER_QUORUM=", c.quorum),
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

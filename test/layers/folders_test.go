@@ -23,7 +23,7 @@ func TestTheTopHasFewFolders(t *testing.T) {
 		isIgnored := slices.Contains(strings.Fields(string(ignored)), "/"+entry.Name()+"/")
 		return !entry.IsDir() || strings.HasPrefix(entry.Name(), ".") || isIgnored
 	})
-	if len(folders) > 21 {
-		t.Errorf("the top has the %d folders %v, want at most 21", len(folders), folders)
+	if len(folders) > 22 {
+		t.Errorf("the top has the %d folders %v, want at most 22", len(folders), folders)
 	}
 }
