@@ -139,7 +139,7 @@ func newTalker(t *testing.T, a *air, id byte, keys string) *talker {
 
 	// The manager never runs, but the cache reads its lease.
 	noMachine := func(time.Duration) (failover.Machine, error) { return nil, nil }
-	if k.manager, err = failover.New(failover.Config{NewMachine: noMachine}); err != nil {
+	if k.manager, err = k.replica.NewManager(failover.Config{NewMachine: noMachine}); err != nil {
 		t.Fatal(err)
 	}
 

@@ -19,6 +19,8 @@ step_sim() {
 step_cachemodel() {
 	go test -count=1 -timeout=6h ./test/cachetest -run 'TestModel$' \
 		-schedules="$(day_night 150 100000)" -seed="$FIRST_SEED"
+	go test -count=1 -timeout=3h ./instance/internal/clustertest -run 'TestClusters$' \
+		-clusters="$(day_night 60 3000)" -seed="$FIRST_SEED"
 }
 step_hooksmodel() {
 	go test -count=1 -timeout=3h ./instance -run 'TestHooksModel$' \
