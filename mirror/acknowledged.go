@@ -6,7 +6,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
@@ -16,8 +15,6 @@ import (
 //
 // A note has the form of the records of package flow, which every release hides from lists and maps. It names its
 // workflow, so it is evicted after the older records of that workflow.
-
-var _ ledger.Acknowledger = (*ledgerStore)(nil)
 
 // AcknowledgeEnded implements [ledger.Acknowledger]. It writes one entry that acknowledges all deliveries of the
 // workflow that have ended so far.

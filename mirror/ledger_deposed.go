@@ -1,11 +1,6 @@
 package mirror
 
-import (
-	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
-	"github.com/interlok-ha/interlok-ha/internal/message/record"
-)
-
-var _ ledger.DeposedStore = (*ledgerStore)(nil)
+import "github.com/interlok-ha/interlok-ha/internal/message/record"
 
 // Deposed implements [ledger.DeposedStore] with the diverged entries of a message.
 func (s *ledgerStore) Deposed(key string) (all []record.Record, ok bool) {

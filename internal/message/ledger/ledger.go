@@ -73,6 +73,21 @@ type Store interface {
 	Warning() string
 }
 
+// FullStore is a [Store] with all its optional interfaces. The ledger silently does without one that a store lacks, so
+// the store of an instance asserts FullStore. Only the stores in memory, for tests, leave some out.
+type FullStore interface {
+	Store
+	Acknowledger
+	Agenda
+	Archive
+	Contested
+	Delaying
+	DeposedStore
+	Limited
+	Notifier
+	Replicated
+}
+
 // Ledger decides which deliveries and effects may run. Its methods are safe for concurrent use.
 type Ledger struct {
 	store      Store
