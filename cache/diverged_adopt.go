@@ -67,7 +67,7 @@ func (c *divergedAdopter) sortedPendingDiverged() []*divergedEntry {
 		switch {
 		case o.isArchiveNote():
 			all = append(all, ranked{0, o})
-		case !c.cfg.Quorum && c.cfg.Format.hasPartPrefix(o.key):
+		case !c.rule.needsQuorum && c.cfg.Format.hasPartPrefix(o.key):
 			all = append(all, ranked{1, o})
 		default:
 			all = append(all, ranked{2, o})

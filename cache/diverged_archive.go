@@ -19,7 +19,7 @@ func (o *divergedEntry) isArchiveNote() bool { return o.table == archive.Name &&
 // mergedArchiveEntry returns the value that the archive a has to store for the diverged entry o, or nil if the archive
 // stays unchanged. The later write wins.
 func (c *core) mergedArchiveEntry(a *table, o *divergedEntry) []byte {
-	if c.cfg.Quorum && !o.committed {
+	if c.rule.needsQuorum && !o.committed {
 		// An entry of the archive is logged before the evictions that it stands for. If it is not committed, those
 		// evictions are not either, so adopting it could only undo a removal.
 		return nil

@@ -45,7 +45,7 @@ func (c *Cache) mayHaveAcknowledgedAfter(t *table, fork uint64) bool {
 	if fork == 0 || c.local.knownCommitPoint > fork {
 		return true
 	}
-	if c.cfg.Quorum {
+	if c.rule.needsQuorum {
 		return false
 	}
 
@@ -91,7 +91,7 @@ func (c *Cache) judgeDiverged(snapshot *replica, missing []*divergedEntry, pause
 // wasPromised reports whether callers rely on an entry such as o. An asynchronous put promises nothing, but a whole
 // cache is worth a report in any case.
 func (c *Cache) wasPromised(o *divergedEntry, fork uint64) bool {
-	promisesWrites := c.synchronous || c.reliedFile.isSet.Load()
+	promisesWrites := c.rule.somePutsWait || c.reliedFile.isSet.Load()
 	if fork == 0 {
 		return true
 	}

@@ -56,7 +56,7 @@ func (c *core) mayMerge(t *table, o *divergedEntry) bool {
 		return false
 	}
 
-	if c.cfg.Quorum && c.cfg.Format.belongsToRun(o.key) {
+	if c.rule.needsQuorum && c.cfg.Format.belongsToRun(o.key) {
 		return false
 	}
 

@@ -20,7 +20,7 @@ const contestPoll = 20 * time.Millisecond
 func (n amender) SetOwner(ofRuns bool, owner cachetypes.Owner) {
 	n.cache.mu.Lock()
 	defer n.cache.mu.Unlock()
-	if n.name == DefaultName && !n.cache.cfg.Quorum {
+	if n.name == DefaultName && !n.cache.rule.needsQuorum {
 		n.cache.owners[ofRuns] = owner
 	}
 }

@@ -14,7 +14,7 @@ import (
 // findRemovals returns the removals that would be undone if the snapshot replaced the local copy. It calls pause
 // between steps, and gives up and returns false if pause does.
 func (c *Cache) findRemovals(snapshot *replica, pause func() bool) (_ []*divergedEntry, ok bool) {
-	if c.cfg.Quorum || c.local.log.Last() <= c.stream.lastCommonRecord {
+	if c.rule.needsQuorum || c.local.log.Last() <= c.stream.lastCommonRecord {
 		return nil, true
 	}
 

@@ -17,7 +17,7 @@ import (
 // parts.
 func (c *core) wasNeverAcknowledged(t *table, o *divergedEntry) bool {
 	waited := t.spec.Synchronous || c.cfg.Format.belongsToRun(o.key)
-	return c.cfg.Quorum && waited && !o.committed
+	return c.rule.needsQuorum && waited && !o.committed
 }
 
 // wasCompleted reports whether this log has finished or removed the key of o since o was written.
@@ -53,7 +53,7 @@ func (c *divergedAdopter) mayHaveCompleted(t *table, o *divergedEntry) bool {
 
 	// The archive would have the id of completed work. It keeps nothing of a run that another one waits for.
 	isAwaited := c.cfg.Format.isAwaited(o.key)
-	if !c.cfg.Quorum && !isAwaited {
+	if !c.rule.needsQuorum && !isAwaited {
 		if forLast, _ := c.wouldArchive(o); forLast {
 			archived, _ := c.archivedSinceFork(o)
 			return archived > 0

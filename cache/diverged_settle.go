@@ -13,7 +13,7 @@ import (
 // settlesChangesOf reports whether the master settles the diverged changes in t, which may be nil. The copies of a
 // partly replicated cache are allowed to differ.
 func (c *core) settlesChangesOf(t *table) bool {
-	if c.cfg.Quorum || t == nil {
+	if c.rule.needsQuorum || t == nil {
 		return false
 	}
 

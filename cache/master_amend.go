@@ -49,7 +49,7 @@ func (n amender) MayDelay(id string, growth int) bool {
 
 	t := n.table()
 	e := t.peek(t.messageKey(id))
-	delays := c.cfg.Durable && n.name == DefaultName
+	delays := c.rule.needsDisk && n.name == DefaultName
 	if !delays || !c.mayAmend(t, e) || !e.inFlight {
 		return false
 	}

@@ -20,7 +20,7 @@ func (n amender) AfterCommit(then func(isCommitted bool)) {
 	c.noteReliance()
 
 	c.mu.Lock()
-	fence := newFence(forFence, c.local.log.Last(), c.cfg.WhenAlone == AloneAllow)
+	fence := newFence(forFence, c.local.log.Last(), c.rule.allowsAlone)
 	fence.then = then
 	fence.expiresAt = c.uptime() + callbackTimeout
 	if !c.callbackTimerSet {

@@ -48,7 +48,7 @@ const versionOverhead = 256
 func (v *priorVersion) memory() int64 { return int64(len(v.key)+len(v.entry.Value)) + versionOverhead }
 
 // hidesWrites reports whether writes to the table t that wait for their commit are hidden until then.
-func (c *master) hidesWrites(t *table) bool { return c.cfg.Quorum && t.spec.Synchronous }
+func (c *master) hidesWrites(t *table) bool { return c.rule.needsQuorum && t.spec.Synchronous }
 
 // hideWrite saves the entry old, which record n is about to replace or remove, so that readers see it until n is
 // committed. old is nil if the key has no entry.

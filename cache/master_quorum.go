@@ -9,7 +9,7 @@ import "slices"
 // mayCommitByQuorumAlone reports whether a commit need not wait for all slaves in sync. That requires more of them than
 // a commit needs. The master and each of those slaves also have to vote from their disks.
 func (c *master) mayCommitByQuorumAlone() bool {
-	if !c.cfg.votesFromDisk() || c.slavesInSync <= c.slavesNeeded() {
+	if !c.rule.votesFromDisk || c.slavesInSync <= c.rule.slavesNeeded {
 		return false
 	}
 
@@ -41,7 +41,7 @@ func (c *master) lastRecordByQuorumAlone(acked uint64) uint64 {
 	}
 
 	// One machine can have a quorum of votes, so the disks are counted too.
-	disksNeeded := 1 + c.slavesNeeded()
+	disksNeeded := 1 + c.rule.slavesNeeded
 	if len(onDisk) < disksNeeded {
 		return 0
 	}

@@ -471,7 +471,7 @@ func TestFlushFailsAtOnceIfTheSlavesInSyncHaveNoVotes(t *testing.T) {
 func TestFlushWithoutAQuorumNeedsOnlyTheAcksOfTheSlavesInSync(t *testing.T) {
 	for name, change := range map[string]func(*instance){
 		"the disk has not synced": (*instance).attachDisk,
-		"puts need two slaves":    func(m *instance) { m.cfg.MinInStep = 2 },
+		"puts need two slaves":    func(m *instance) { m.rule.slavesNeeded = 2 },
 		"the votes are too few":   func(m *instance) { m.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1}) },
 	} {
 		runInBubble(t, name, func(t *testing.T) {

@@ -163,7 +163,7 @@ func TestSlaveInSyncTakesBackups(t *testing.T) {
 			wantInSync(false, "before it connects")
 
 			master.lead(1, slave)
-			if slave.synchronous {
+			if slave.rule.somePutsWait {
 				await(t, "the master's confirmation", func() bool { return slave.Status().Following.InStep })
 			}
 			wantInSync(true, "when the master lists it,")

@@ -38,6 +38,7 @@ func newSteppedCache(t *testing.T, options ...func(*Config)) *instance {
 	m.cfg.Now = m.uptime
 	if isDurable {
 		m.cfg.Durable = true
+		m.rule = ruleOf(&m.cfg)
 		m.attachDisk()
 	}
 

@@ -23,7 +23,7 @@ const (
 // mayReceiverSave reports whether the receiving goroutine should save the new records. frameBytes is the total size of
 // the frames that have brought them. The caller holds the mutex.
 func (c *slave) mayReceiverSave(frameBytes int) bool {
-	if frameBytes > maxSavedFrameBytes || !c.cfg.votesFromDisk() || !c.hasCaughtUp() {
+	if frameBytes > maxSavedFrameBytes || !c.rule.votesFromDisk || !c.hasCaughtUp() {
 		return false
 	}
 	return c.disk.lastError == "" && c.disk.syncsQuickly

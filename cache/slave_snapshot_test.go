@@ -115,7 +115,7 @@ func TestSnapshotIsNotInstalledIfAnyPauseEndsItsStream(t *testing.T) {
 
 func TestDurableSlaveWritesANewCopyAtOnce(t *testing.T) {
 	c := openCache(t).Cache
-	c.cfg.Durable = true
+	c.rule.needsDisk = true
 	c.disk = &disk{wake: newSignal()}
 
 	c.setReplica(newReplica(&c.cfg))

@@ -257,7 +257,7 @@ func TestReplacedStreamRequestsNothingAndReturnsThePartialSnapshot(t *testing.T)
 func TestDurableSlaveAcknowledgesTheRecordOnItsDisk(t *testing.T) {
 	const received, onDisk = 7, 5
 	c := openCache(t).Cache
-	c.cfg.Durable = true
+	c.rule.needsDisk = true
 	c.cfg.Now = c.uptime
 	master := newScriptedConn()
 
