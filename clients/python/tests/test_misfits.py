@@ -161,3 +161,36 @@ class Misfits(unittest.TestCase):
 
         with self.assertLogs("interlok_ha"):
             self.assertRegex(copy_context().run(error), "fetch#1.*predates")
+
+    @unittest.skipUnless(importlib.util.find_spec("pydantic"), "needs pydantic")
+    def test_a_model_that_rejects_its_stored_values_does_not_quote_them(self) -> None:
+        from pydantic import BaseModel, Field
+
+        class Payout(BaseModel):
+            iban: str = Field(max_length=3)
+            country: str = ""
+
+            def model_post_init(self, _: object) -> None:
+                self.country = self.iban[:2]
+
+        with self.assertRaisesRegex(ValueError, "rejects the stored values.*at most 3") as raised:
+            load("it", {"iban": "secret"}, Payout)
+        self.assertNotIn("secret", str(raised.exception))
+
+    @unittest.skipUnless(importlib.util.find_spec("sqlalchemy"), "needs SQLAlchemy")
+    def test_a_failed_statement_is_reported_without_its_parameters(self) -> None:
+        from sqlalchemy import create_engine, exc, text
+
+        engine = create_engine("sqlite://")
+        self.addCleanup(engine.dispose)
+        with self.assertRaises(exc.OperationalError) as raised, engine.begin() as db:
+            db.execute(text("INSERT INTO payouts VALUES (:iban)"), {"iban": "secret"})
+
+        wrapped = ha.Permanent(f"cannot book: {raised.exception}")
+        wrapped.__cause__ = raised.exception
+        for error in raised.exception, wrapped:
+            with self.assertLogs("interlok_ha"):
+                stored = failure(error, {})["error"]
+            self.assertRegex(stored, "(?s)no such table.*INSERT INTO payouts")
+            self.assertNotIn("secret", stored)
+            self.assertIn("secret", str(error))

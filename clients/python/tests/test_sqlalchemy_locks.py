@@ -207,6 +207,12 @@ class Psycopg(unittest.TestCase):
         self.outcome(sql(READ), after=count)
         self.assertEqual(in_transaction, [0, 0, 1])
 
+    def test_step_may_set_the_isolation_after_its_caller_has_made_a_setting(self) -> None:
+        choose_tenant, isolate = sql("SET LOCAL app.tenant = 'ann'"), "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE"
+        self.assertEqual(self.outcome(sql(isolate, READ), caller=choose_tenant), (False, [1]))
+        self.assertEqual(self.outcome(choose_tenant, after=sql(isolate)), (False, [1]))
+        self.assertEqual(self.outcome(sql(isolate, CALL), caller=choose_tenant), (True, [1]))
+
     def test_connection_that_the_step_has_not_used_is_left_alone(self) -> None:
         with mock.patch.object(_sqlalchemy_writes, "write_locks", wraps=_sqlalchemy_locks.write_locks) as asked:
             self.assertEqual(self.outcome(sql(), caller=sql(INSERT)), (False, [1, 2]))
@@ -364,3 +370,38 @@ class AnyDriver(unittest.TestCase):
             await book()
 
         self.assertTrue(is_refused(flow))
+
+    def test_write_in_a_thread_of_asyncio_is_refused_unless_it_is_committed(self) -> None:
+        db = self.connect()
+
+        @ha.step
+        async def book(statements: list[str]) -> None:
+            await asyncio.to_thread(sql(*statements), db)
+
+        async def flow(*statements: str) -> None:
+            await book(list(statements))
+
+        for statements, refused in {(CALL,): True, ("TRUNCATE prices",): True, (CALL, "COMMIT"): False}.items():
+            with self.subTest(statements):
+                self.assertEqual(is_refused(functools.partial(flow, *statements)), refused)
+
+    def test_check_does_not_wait_for_the_statement_of_an_abandoned_thread(self) -> None:
+        db = self.connect()
+        admin.execute("SELECT pg_advisory_lock(7)")
+
+        @ha.step
+        async def give_up_waiting() -> None:
+            waiting = asyncio.create_task(asyncio.to_thread(sql("SELECT pg_advisory_xact_lock(7)"), db))
+            while not admin.execute("SELECT FROM pg_locks WHERE NOT granted").fetchall():
+                await asyncio.sleep(0.01)
+            waiting.cancel()
+            await asyncio.wait([waiting])
+
+        async def flow() -> None:
+            await give_up_waiting()
+            admin.execute("SELECT pg_advisory_unlock(7)")
+
+        self.assertFalse(is_refused(flow))
+
+    def test_write_behind_a_setting_in_the_same_statement_is_refused(self) -> None:
+        self.assertTrue(is_refused(self.flow(self.connect(), sql(f"SET LOCAL app.tenant = 'ann'; {CALL}"))))

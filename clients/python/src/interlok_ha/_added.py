@@ -10,6 +10,7 @@ from types import CodeType
 from typing import Any
 
 from . import _hints, _records
+from ._reason import reason
 
 Added = list[tuple[Any, str]]  # restored records, each with the name of a field that its stored data has lacked
 
@@ -41,7 +42,7 @@ def compute(record: Any, added: Added) -> None:
     except Exception as e:  # a validator may reject today what it once accepted, which stops no run by itself
         for name in sorted({name for _, name in added}):
             if _may_set(kind, name):
-                raise _refusal(kind, name, f"rejects the stored values ({e!s:.200})") from None
+                raise _refusal(kind, name, f"rejects the stored values ({reason(e):.200})") from None
         return
     computed = ""
     for (owner, name), value, second in zip(added, values, again, strict=True):

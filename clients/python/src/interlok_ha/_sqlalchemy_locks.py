@@ -1,6 +1,8 @@
 """Finds out from the driver and from PostgreSQL whether a connection of SQLAlchemy has uncommitted writes."""
 
 import contextlib
+import re
+import weakref
 from typing import Any
 
 type Locks = set[tuple[Any, ...]]
@@ -12,6 +14,21 @@ WHERE pid = pg_backend_pid() AND mode IN ('RowExclusiveLock', 'AccessExclusiveLo
 AND relkind IN ('r', 'p', 'f', 'm') AND relpersistence <> 't' AND relnamespace <> 'pg_catalog'::regnamespace"""
 
 
+_SETTING = re.compile(r"\s*(?:(?:SET|RESET|SHOW)\b|$)", re.IGNORECASE)
+_IDLE, _ACTIVE = 0, 1  # libpq's status of a connection without a transaction, and of one that is running a statement
+
+# For each transaction that has had a statement, whether all its statements were settings. Such a transaction has no
+# locks. A query of ours would take its snapshot, after which SET TRANSACTION fails.
+_has_only_settings = weakref.WeakKeyDictionary[Any, bool]()
+
+
+def note_statement(connection: Any, statement: str) -> None:
+    """Note a statement that a connection is about to send."""
+    transaction = connection.get_transaction()
+    if transaction is not None and _has_only_settings.get(transaction, True):
+        _has_only_settings[transaction] = all(map(_SETTING.match, statement.split(";")))
+
+
 def write_locks(connection: Any) -> Locks | None:
     """Return the locks for writing that a connection holds on tables, or None if they cannot be found out."""
     if connection.invalidated:  # it would reconnect
@@ -20,13 +37,20 @@ def write_locks(connection: Any) -> Locks | None:
     with contextlib.suppress(Exception):  # The connection may be closed, or its transaction may have failed.
         driver = connection.connection.driver_connection
         match connection.dialect.name, connection.dialect.driver:
-            case "postgresql", "psycopg" | "psycopg2":
-                return _query(connection) if driver.info.transaction_status else set()
+            case "postgresql", _ if _is_before_first_query(connection):
+                return set()
+            case "postgresql", "psycopg" | "psycopg2" if driver.info.transaction_status != _ACTIVE:
+                return set() if driver.info.transaction_status == _IDLE else _query(connection)
             case "postgresql", "asyncpg":
                 return _query_asyncpg(connection, driver) if driver.is_in_transaction() else set()
             case "sqlite", _ if not driver.in_transaction:
                 return set()
     return None
+
+
+def _is_before_first_query(connection: Any) -> bool:
+    transaction = connection.get_transaction()
+    return transaction is not None and _has_only_settings.get(transaction, False)
 
 
 def _query_asyncpg(connection: Any, driver: Any) -> Locks:

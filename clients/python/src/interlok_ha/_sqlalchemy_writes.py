@@ -18,7 +18,7 @@ from typing import Any
 
 from ._attempt import Attempt, current, enclosing
 from ._errors import Suspended
-from ._sqlalchemy_locks import Locks, write_locks
+from ._sqlalchemy_locks import Locks, note_statement, write_locks
 
 _UNCOMMITTED = (
     "has ended with uncommitted writes in a session or a connection of SQLAlchemy. A crash can lose them after the "
@@ -74,6 +74,19 @@ class _Try:
             self.levels = {t: levels for t, levels in self.levels.copy().items() if t.is_active}
         return self.levels.setdefault(transaction, [False])
 
+    def may_still_work(self, worker: object) -> bool:
+        """Return whether a task or a thread, other than the caller, may go on with the work of the try."""
+        caller = _worker()
+        if worker is caller:
+            return False
+        if isinstance(worker, asyncio.Task):
+            return not worker.done()
+        if not isinstance(caller, asyncio.Task):
+            return True
+
+        # A thread of asyncio.to_thread lives on in its pool, and works only for the task that awaits it.
+        return any(task.get_context().get(_try) is self for task in asyncio.all_tasks() - {caller})
+
     def correct_by_locks(self) -> None:
         """Correct what was read from the SQL. That still decides if the caller had already taken all the locks."""
         for connection, before in self.locks_before.copy().items():
@@ -81,8 +94,7 @@ class _Try:
                 continue
 
             # A task or thread that outlives the try may still use its connection, and a query would disturb it.
-            worker = self.workers.get(connection)
-            if worker is not _worker() and not (isinstance(worker, asyncio.Task) and worker.done()):
+            if self.may_still_work(self.workers.get(connection)):
                 continue
 
             held = write_locks(connection)
@@ -150,7 +162,7 @@ def listen() -> bool:
         on(engines.Engine, "savepoint", _note_savepoint)
         on(engines.Engine, "release_savepoint", _note_release)
         on(engines.Engine, "rollback_savepoint", _note_undo)
-        on(engines.Engine, "before_cursor_execute", _note_locks)
+        on(engines.Engine, "before_cursor_execute", _note_sending)
         on(engines.Engine, "after_cursor_execute", _note_statement)
 
     session = getattr(sys.modules.get("sqlalchemy.orm"), "Session", None)
@@ -177,13 +189,18 @@ def sparing_test() -> Iterator[None]:
         _in_test.clear()
 
 
-def _note_locks(connection: Any, *_: object) -> None:
+def _note_locks(connection: Any) -> None:
     it = _try.get()
     if it:
         it.workers[connection] = _worker()
         if _last_user.get(connection) is not it.mark:
             it.locks_before[connection] = write_locks(connection)
     _last_user[connection] = it and it.mark
+
+
+def _note_sending(connection: Any, _: object, statement: str, *__: object) -> None:
+    _note_locks(connection)
+    note_statement(connection, statement)
 
 
 def _note_begin(connection: Any) -> None:

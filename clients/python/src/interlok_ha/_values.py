@@ -9,19 +9,18 @@ import operator
 import sys
 import types
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any, Literal, cast
+from typing import Any, Literal
 
 from . import _hints, _socket
 from ._decode import COLLECTIONS, PLAIN, TAG, NotLoaded, decode, describe_misfit, fits, is_converted, validating
 from ._encode import encode
 from ._errors import log
+from ._reason import reason
 from ._records import is_record
 from ._socket import Json
 
 _LOST = "lost"  # the tag that stands for the result of a step that has completed, if that result cannot be stored
 _PACKED = {"args", "kwargs"}
-# The parts of pydantic's messages that come from the model, and not from the input.
-_CONSTRAINTS = {"expected", "gt", "ge", "lt", "le", "multiple_of", "min_length", "max_length", "pattern", "class_name"}
 REFIT_ADVICE = "; make the type accept it, and retry the run"
 
 # The form is stored beside a value. Without one the annotation is not read.
@@ -66,22 +65,7 @@ def load(what: str, data: object, hint: Any, form: str | None = TYPED, strict: b
                 raise ValueError(describe_misfit(data, hint))
             return decode(data, hint if form else Any)
     except Exception as e:  # a constructor may raise anything
-        raise ValueError(f"{what} does not fit its type: {_reason(e):.1000}") from e
-
-
-def _reason(error: Exception) -> str:
-    """Return the text of an error, without the input that pydantic quotes."""
-    if not isinstance(error, getattr(sys.modules.get("pydantic_core"), "ValidationError", ())):
-        return str(error)
-    found = cast(Any, error).errors()
-    return "; ".join(f"{'.'.join(map(str, each['loc'])) or 'the value'}: {_message(each)}" for each in found)
-
-
-def _message(error: Json) -> str:
-    """Return the message of one of pydantic's errors, or its code if the message may be made from the input."""
-    context = error.get("ctx", {})
-    is_of_validator = isinstance(context.get("error"), ValueError | AssertionError)  # the program has worded it
-    return str(error["msg"] if is_of_validator or context.keys() <= _CONSTRAINTS else error["type"])
+        raise ValueError(f"{what} does not fit its type: {reason(e):.1000}") from e
 
 
 def unstorable(hint: Any, seen: list[Any], in_model: bool = False) -> str:
