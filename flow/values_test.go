@@ -121,3 +121,18 @@ func TestWholeReasonOfAMisfitIsLoggedAndWrapped(t *testing.T) {
 		t.Errorf("the error is %v, and the log has %q, want the cause in both", err, logged.String())
 	}
 }
+
+func TestErrorsAboutAValueDoNotQuoteIt(t *testing.T) {
+	const secret = "91234"
+	_, number := decode[int]([]byte(secret + ".5"))
+	_, text := decodeStep[time.Time]("book#1", []byte(`"`+secret+`"`))
+	_, key := decodeInRun[map[int]int]([]byte(`{"x` + secret + `":1}`))
+	_, invalid := encode("the input", json.Number("x"+secret))
+	_, large := encode("the signal", strings.Repeat(secret, 1<<20))
+
+	for i, err := range []error{number, text, key, invalid, large} {
+		if err == nil || strings.Contains(err.Error(), secret) {
+			t.Errorf("the error %d is %.200v, want one without %s", i, err, secret)
+		}
+	}
+}

@@ -40,7 +40,7 @@ type effectTable struct {
 	indivisible atomic.Int32
 
 	// misfits has the stored results that the handler could not decode.
-	misfits map[effectName]*misfit
+	misfits map[effectName]error
 }
 
 // enter registers that a call begins.
@@ -86,15 +86,15 @@ func (t *effectTable) addIndivisible(n int32) { t.indivisible.Add(n) }
 func (t *effectTable) hasIndivisible() bool { return t.indivisible.Load() > 0 }
 
 // noteMisfit records that the stored result of an effect could not be decoded.
-func (t *effectTable) noteMisfit(n effectName, m *misfit) {
+func (t *effectTable) noteMisfit(n effectName, m error) {
 	if t.misfits == nil {
-		t.misfits = map[effectName]*misfit{}
+		t.misfits = map[effectName]error{}
 	}
 	t.misfits[n] = m
 }
 
 // unreadMisfit returns the misfit of an effect that is neither being called nor has succeeded since, or nil.
-func (t *effectTable) unreadMisfit() *misfit {
+func (t *effectTable) unreadMisfit() error {
 	for n, m := range t.misfits {
 		if !t.isTaken(n) {
 			return m

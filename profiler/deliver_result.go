@@ -27,7 +27,7 @@ func encodeResult[T any](result *T) ([]byte, error) {
 
 	b, err := json.Marshal(result)
 	if err != nil {
-		return nil, fmt.Errorf("%w; return only what later steps need", err)
+		return nil, fmt.Errorf("%w; return only what later steps need", storedjson.EncodingError(err))
 	}
 
 	stored, skipped, err := storedjson.Decode[T](b)
@@ -39,9 +39,7 @@ func encodeResult[T any](result *T) ([]byte, error) {
 
 	switch {
 	case err != nil:
-		const remedy = "return only what later steps need"
-		why := storedjson.WithoutValue(err, reflect.TypeFor[T]())
-		return nil, fmt.Errorf("its JSON cannot be read back: %s; %s", why, remedy)
+		return nil, fmt.Errorf("its JSON cannot be read back: %s; return only what later steps need", err.Error())
 	case !skipped:
 		*result = stored
 		return b, nil

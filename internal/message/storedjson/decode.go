@@ -14,10 +14,24 @@ import (
 // Decode reads a stored value. A field that T lacks is an error, because it would be lost without a trace if it was
 // only renamed. That does not apply to the fields which a MarshalJSON method may have added. skipped reports whether
 // there were such fields.
+//
+// The text of the error quotes no value, because it may be stored where a reader sees it. It wraps the whole reason.
 func Decode[T any](b []byte) (v T, skipped bool, err error) {
 	skipped, err = decodeInto(reflect.ValueOf(&v), b)
+	if err != nil {
+		err = valuelessError{text: withoutValue(err, reflect.TypeFor[T]()), cause: err}
+	}
 	return v, skipped, err
 }
+
+// valuelessError wraps an error of package json, and replaces its text.
+type valuelessError struct {
+	text  string
+	cause error
+}
+
+func (e valuelessError) Error() string { return e.text }
+func (e valuelessError) Unwrap() error { return e.cause }
 
 // decodeInto is [Decode] for the zero value to which target points.
 func decodeInto(target reflect.Value, b []byte) (skipped bool, err error) {
@@ -49,8 +63,18 @@ func decodeInto(target reflect.Value, b []byte) (skipped bool, err error) {
 	return err == nil, err
 }
 
-// WithoutValue describes an error of decoding the type t, without quoting a value or the key of a map.
-func WithoutValue(err error, t reflect.Type) string {
+// EncodingError returns an error of encoding without the text of an invalid json.Number or json.RawMessage.
+func EncodingError(err error) error {
+	if failed, ok := errors.AsType[*json.MarshalerError](err); ok {
+		if t := withoutPointer(failed.Type); t == numberType || t == rawType {
+			return valuelessError{text: fmt.Sprintf("json: a value of the type %v is invalid", t), cause: err}
+		}
+	}
+	return err
+}
+
+// withoutValue describes an error of decoding the type t, without quoting a value or the key of a map.
+func withoutValue(err error, t reflect.Type) string {
 	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		plain := *mismatch
 		plain.Value, _, _ = strings.Cut(plain.Value, " ") // "number 12.5" becomes "number"
