@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 
@@ -23,7 +24,8 @@ import (
 // check its promise. Elsewhere, wait with ProduceSync or Flush before the workflow returns.
 //
 // The record that [Consume] has passed to a handler belongs to that message with any context, as does a copy that has
-// the same non-nil Context. Unless its context names one effect, each running effect of the message waits for it.
+// the same non-nil Context. Unless its context names one effect, each running effect of the message waits for it. So give
+// an optional copy a Context of its own.
 //
 // Inside a workflow, each record waits for the commit of its own start, so prefer [Produce] for several records. A hook
 // cannot return an error. If the cluster refuses a record, the hook logs the reason, and the client fails that record
@@ -93,8 +95,11 @@ type pendingRecord struct {
 	span    profiler.Span
 	endSend func(error)
 
-	// original is the record's context before the hook changed it.
-	original context.Context
+	// original is the record's context before the hook changed it, and own is the one that the hook has set.
+	original, own context.Context
+
+	// isCopy says that the record belongs to a message only because it has the context of the consumed record.
+	isCopy bool
 
 	// topic is the record's topic, which the hook clears while the client rejects a refused record.
 	topic string
@@ -111,6 +116,8 @@ func (h *hook) OnProduceRecordBuffered(r *kgo.Record) {
 
 	pending := &pendingRecord{record: r, original: r.Context, topic: r.Topic}
 	handler := handlerOf(r)
+	_, isConsumed := handlers.Load(r)
+	pending.isCopy = handler != nil && !isConsumed
 	pending.endSend = adapter.BeginSend(r.Context, handler, h.flushClients)
 
 	ctx := adapter.WithoutProducerCheck(cmp.Or(handler, r.Context))
@@ -121,7 +128,8 @@ func (h *hook) OnProduceRecordBuffered(r *kgo.Record) {
 			ctx = context.WithoutCancel(ctx) // An earlier effect has left it in the record.
 		}
 	}
-	r.Context = context.WithValue(ctx, pendingRecordKey{}, pending)
+	pending.own = context.WithValue(ctx, pendingRecordKey{}, pending)
+	r.Context = pending.own
 
 	// The client looks only at the context of a batch's first record, but it rejects every record without a topic.
 	if pending.refusal != nil {
@@ -141,10 +149,41 @@ func (h *hook) OnProduceRecordUnbuffered(r *kgo.Record, err error) {
 		return // The program has changed the record's context.
 	}
 
-	r.Context = pending.original
+	if r.Context == pending.own {
+		r.Context = pending.original
+	} else { // A later hook, such as that of kotel, has added a value, and has yet to read it.
+		r.Context = withValues{Context: pending.original, values: context.WithoutCancel(r.Context)}
+	}
 	if pending.refusal != nil {
 		r.Topic = pending.topic
 	}
 	pending.span.End(&err)
-	pending.endSend(cmp.Or(pending.refusal, err))
+	pending.endSend(pending.explain(cmp.Or(pending.refusal, err)))
+}
+
+// explain adds the record's topic to its error. It returns nil for nil.
+func (p *pendingRecord) explain(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case p.isCopy:
+		return fmt.Errorf("the record for the topic %q shares the Context of the consumed record, "+
+			"and an optional copy needs a Context of its own: %w", p.record.Topic, err)
+	default:
+		return fmt.Errorf("the record for the topic %q: %w", p.record.Topic, err)
+	}
+}
+
+// withValues is a context that ends with one context, and has the values of another.
+type withValues struct {
+	context.Context
+	values context.Context
+}
+
+// Value falls back on the embedded context, in which context.Cause finds the cause.
+func (c withValues) Value(key any) any {
+	if value := c.values.Value(key); value != nil {
+		return value
+	}
+	return c.Context.Value(key)
 }

@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/plugin/kotel"
+	sdktrace "go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger/memory"
@@ -332,5 +334,48 @@ func TestRunningEffectForwardsDuringAPlannedStop(t *testing.T) {
 			})
 		})
 		r.wantRecords("invoices", relayedOrders)
+	})
+}
+
+func TestSpanOfKotelEndsInEitherOrderOfTheHooks(t *testing.T) {
+	r := newRelay(t, nil)
+	ours, err := franz.NewHook(r.profiler.Producer("publish"))
+	r.check(err)
+
+	spans := tracetest.NewSpanRecorder()
+	tracer := kotel.NewTracer(kotel.TracerProvider(sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans))))
+	for i, hooks := range [][]kgo.Hook{{ours, tracer}, {tracer, ours}} {
+		cl, invoice := r.client(kgo.WithHooks(hooks...)), &kgo.Record{Topic: "invoices"}
+		r.check(r.profiler.Workflow("orders").Deliver(t.Context(), fmt.Sprint(i), func(ctx context.Context) error {
+			return asEffect(ctx, "invoice", func(ctx context.Context) {
+				invoice.Context = ctx
+				r.check(cl.ProduceSync(ctx, invoice).FirstErr())
+				if invoice.Context.Done() != ctx.Done() {
+					t.Errorf("order %d: the record's context does not end with the one that it had", i)
+				}
+			})
+		}))
+
+		if got := len(spans.Ended()); got != i+1 {
+			t.Errorf("after the order %d of the hooks, %d spans have ended, want %d", i, got, i+1)
+		}
+	}
+}
+
+func TestErrorOfARejectedCopyNamesItsTopicAndTheRemedy(t *testing.T) {
+	r := newRelay(t, kotelHooks())
+	r.consume(func(ctx context.Context, order *kgo.Record) error {
+		err := asEffect(ctx, "charge", func(context.Context) { r.produce(context.Background(), new(*order), "closed") })
+		for _, want := range []string{`the topic "closed"`, "an optional copy needs a Context of its own"} {
+			if !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("the effect gives %v, want an error with %q", err, want)
+			}
+		}
+
+		return asEffect(ctx, "charge", func(context.Context) {
+			optional := *order
+			optional.Context = context.Background()
+			r.produce(context.Background(), &optional, "closed")
+		})
 	})
 }
