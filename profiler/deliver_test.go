@@ -224,7 +224,8 @@ func TestMisuseIsRefusedBeforeAnythingRuns(t *testing.T) {
 	orders := p.Workflow("orders")
 	never := func(context.Context) error { t.Error("it has run"); return nil }
 	inside := func(fn func(context.Context) error) error { return orders.Deliver(t.Context(), "o-17", fn) }
-	wantText(t, effect(t.Context(), "ship", "", never), "does not come from")
+	wantText(t, effect(t.Context(), "ship", "", never), "belongs to no message")
+	wantText(t, effect(t.Context(), "ship", "", never), "a request with GET")
 	wantText(t, p.Service("orders").Deliver(t.Context(), "o-17", never), "Profiler.Workflow")
 	wantText(t, orders.Deliver(t.Context(), strings.Repeat("x", 701), never), "700 bytes")
 	wantText(t, inside(func(ctx context.Context) error {

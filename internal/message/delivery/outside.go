@@ -6,8 +6,9 @@ import (
 	"sync/atomic"
 )
 
-var errOutside = errors.New("its context does not come from Step.Deliver, Step.Resume, httphook.Middleware, " +
-	"or an adapter's Consume or Deliver")
+var errOutside = errors.New("its context belongs to no message; pass the context from Step.Deliver, Step.Resume, " +
+	"an adapter's Consume or Deliver, or httphook.Middleware; a request with GET, HEAD, OPTIONS or TRACE " +
+	"is no message even behind that middleware, so send it as a POST")
 
 type outsideKey struct{}
 

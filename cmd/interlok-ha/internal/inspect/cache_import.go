@@ -3,6 +3,7 @@ package inspect
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -148,6 +149,8 @@ func (i *importer) flush(ctx context.Context) error {
 	return nil
 }
 
+var errNotUTF8 = errors.New("the file has NUL bytes or is UTF-16; save it as UTF-8")
+
 // readExport imports an export. It skips what editors add: empty lines, and a byte order mark.
 func (i *importer) readExport(ctx context.Context, in io.Reader) error {
 	lines := bufio.NewScanner(in)
@@ -155,6 +158,9 @@ func (i *importer) readExport(ctx context.Context, in io.Reader) error {
 
 	n := 1
 	for ; lines.Scan(); n++ {
+		if bytes.IndexByte(lines.Bytes(), 0) >= 0 { // JSON has no NUL byte.
+			return cmp.Or(i.flush(ctx), i.fail(fmt.Sprint("line ", n), errNotUTF8))
+		}
 		if line := bytes.TrimSpace(bytes.TrimPrefix(lines.Bytes(), []byte("\ufeff"))); len(line) > 0 {
 			if err := i.add(ctx, fmt.Sprint("line ", n), line); err != nil {
 				return err

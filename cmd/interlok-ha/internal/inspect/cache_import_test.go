@@ -155,3 +155,17 @@ func TestImportNamesARunThatIsFurtherInTheFile(t *testing.T) {
 		t.Errorf("the import returns %v, want an error that names the run", err)
 	}
 }
+
+func TestImportOfUTF16NamesTheEncoding(t *testing.T) {
+	for name, file := range map[string]string{
+		"little endian": "\xff\xfe{\x00}\x00\r\x00\n\x00",
+		"big endian":    "\xfe\xff\x00{\x00}\x00\n",
+		"no mark":       "{\x00}\x00\n\x00",
+	} {
+		i := importer{client: emptyCluster(t)}
+		err := i.readExport(t.Context(), strings.NewReader(file))
+		if want := "line 1: the file has NUL bytes or is UTF-16"; !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: the error is %v, want %q", name, err, want)
+		}
+	}
+}
