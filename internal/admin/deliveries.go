@@ -101,6 +101,9 @@ type DeliveryBegin struct {
 	// the message has begun an effect or has ended, other content gets the state "permanent", and changes nothing. An
 	// attempt without this field is not compared.
 	Content json.RawMessage `json:"content,omitempty"`
+	// ContentError says why the program cannot turn its content into JSON, and must quote no value. The request is then
+	// refused, and the status reports that mistake of the program.
+	ContentError string `json:"contentError,omitempty"`
 	// AwaitSignal delays the error of this request, or of the attempt's end, if a planned stop has refused the message
 	// or one of its effects. The error then comes after the program's stop signal, so that a queue's worker does not
 	// fail one job after the other. Leave it out inside another handler, or if the waiting request could use up the

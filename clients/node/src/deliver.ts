@@ -3,6 +3,7 @@ import { randomUUID } from "node:crypto";
 import { causesOf, describe, isPermanent, permanent, textOf } from "./errors.ts";
 import { type Answer, post, Refusal } from "./instance.ts";
 import { Permission } from "./permission.ts";
+import type { StorableResult } from "./storable.ts";
 import { contentOf, throughJSON } from "./values.ts";
 
 /** The id of a message or an effect. A number stands for its digits. */
@@ -30,7 +31,7 @@ export interface Message {
    *
    * The option id distinguishes effects with one name, such as one for each item of an order.
    */
-  effect: <T>(name: string, fn: EffectFunction<T>, options?: { id?: Id }) => Promise<Stored<T>>;
+  effect: <T>(name: string, fn: EffectFunction<T> & StorableResult<T>, options?: { id?: Id }) => Promise<Stored<T>>;
   /** Attaches a label to the message, by which `interlok-ha messages ls --label` finds it. */
   label: (name: string, value: Id) => void;
 }
@@ -85,21 +86,31 @@ const scopes = new AsyncLocalStorage<{ attempt: Attempt; inside?: number }>();
  * A call inside another handler delivers a message of its own, whose outcome does not change the other message. Such a
  * call does not wait for the stop signal.
  *
- * The content is plain data or bytes, such as the body of a request, and has to be equal in each delivery. If the id
- * was used with other content, the error is permanent, and the first message stays as it is.
+ * The content, such as the body of a request, has to be equal in each delivery. It may have plain data, bytes, dates,
+ * and instances of classes without methods or getters. If the id was used with other content, the error is permanent,
+ * and the first message stays as it is.
  */
 export async function deliver<T>(
   workflow: string,
   id: Id,
-  handler: (message: Message) => T | PromiseLike<T>,
+  handler: ((message: Message) => T | PromiseLike<T>) & StorableResult<T>,
   ...given: [content?: unknown]
 ): Promise<T | undefined> {
-  // A request without a body has to differ from one with a body, so undefined is content too.
-  const content = given.length > 0 ? contentOf(given[0] ?? null) : undefined;
-
   const name = randomUUID();
+  const names = { attempt: name, workflow, id: idText(id) };
+
+  let content: unknown;
+  try {
+    // A request without a body has to differ from one with a body, so undefined is content too.
+    content = given.length > 0 ? contentOf(given[0] ?? null) : undefined;
+  } catch (error) {
+    // The instance reports the mistake in its status, and refuses the request.
+    await post("begin", { ...names, contentError: textOf(error) }).catch(() => {});
+    throw error;
+  }
+
   const awaitSignal = !isInsideHandler(); // A planned stop waits for that handler, and sends its signal afterwards.
-  const begun = await post("begin", { attempt: name, workflow, id: idText(id), content, awaitSignal });
+  const begun = await post("begin", { ...names, content, awaitSignal });
   if (begun.state === "busy") {
     throw new Error(`the message ${JSON.stringify(id)} is in progress; deliver it again later`);
   }

@@ -5,7 +5,7 @@ import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { request } from "node:http";
 import { test } from "node:test";
-import { setImmediate as yieldToIO } from "node:timers/promises";
+import { setImmediate as yieldToIO, setTimeout as sleep } from "node:timers/promises";
 import { runInNewContext } from "node:vm";
 import { deliver, isPermanent, type Message, permanent } from "../src/index.ts";
 import { contentOf } from "../src/values.ts";
@@ -214,6 +214,59 @@ test("the form of bytes in a stored fingerprint never changes", () => {
   assert.deepEqual(contentOf({ file: Buffer.from("kettle") }), { file: { "interlok-ha.bytes": digest } });
 });
 
+test("dates and instances with only fields are content, and count like their JSON", async () => {
+  class Line {
+    item = "kettle";
+  }
+  class Base {
+    lines = [new Line()];
+  }
+  class Order extends Base {
+    due = new Date(0);
+    note?: string;
+  }
+
+  const id = randomUUID();
+  const repeat = (content: unknown): Promise<unknown> => deliver(workflow, id, () => fail("ran again"), content);
+  assert.equal(await deliver(workflow, id, () => "receipt", new Order()), "receipt");
+  assert.equal(await repeat(new Order()), "receipt");
+  assert.equal(await repeat({ lines: [{ item: "kettle" }], due: "1970-01-01T00:00:00.000Z" }), "receipt");
+  await assert.rejects(repeat(Object.assign(new Order(), { due: new Date(1) })), failure("permanent", /other content/));
+});
+
+test("content that could hide data is refused, and the status reports that", async () => {
+  class Card {
+    #number = "4242";
+    get number(): string {
+      return this.#number;
+    }
+  }
+  class Order {
+    item = "kettle";
+  }
+
+  const name = `content-${randomUUID()}`;
+  for (const hiding of [
+    new Card(),
+    new (class Visa extends Card {})(),
+    new (class Zoned extends Date {})(),
+    Object.defineProperty(new Order(), "hidden", { value: 1 }),
+    Object.assign(new Order(), { total: () => 1 }),
+    new Error("text"),
+    new Map(),
+  ]) {
+    await assert.rejects(deliver(name, 1, () => fail("ran"), { hiding }), failure("ordinary", /as content, pass only/));
+  }
+
+  // The instance renews its advice now and then.
+  let status = "";
+  while (!status.includes(name)) {
+    await sleep(100);
+    status = await operate("GET", "/v1/status");
+  }
+  assert.match(status, /cannot be compared.*hiding.*which JSON would change/);
+});
+
 test("an ordinary error is stored with its causes, and without its other fields", async () => {
   const refused = (address: string): Error => Object.assign(new Error(`connect ${address}`), { code: "ECONNREFUSED" });
   const cycle = new Error("again");
@@ -246,7 +299,7 @@ test("a permanent error is stored without its causes", async () => {
 
 test("a handler whose value JSON would change can be mended", async () => {
   const id = randomUUID();
-  await assert.rejects(deliver(workflow, id, () => new Date()), failure("ordinary", /class Date/));
+  await assert.rejects(deliver(workflow, id, (): unknown => new Date()), failure("ordinary", /class Date/));
   assert.deepEqual(await deliver(workflow, id, () => ({ absent: undefined, n: 2 ** 60 })), { n: 2 ** 60 });
   assert.deepEqual(await deliver(workflow, id, () => fail("ran again")), { n: 2 ** 60 });
 });

@@ -66,7 +66,7 @@ func (d *Deliveries) Begin(pid int, request admin.DeliveryBegin) (admin.Delivery
 	return answer, nil
 }
 
-// checkBegin returns an error unless the ledger can store the names in the request.
+// checkBegin returns an error unless the ledger can store the names in the request, and compare its content.
 func (d *Deliveries) checkBegin(request admin.DeliveryBegin) error {
 	if err := checkLength("the name of the attempt", request.Attempt, admin.MaxAttemptName); err != nil {
 		return err
@@ -79,8 +79,14 @@ func (d *Deliveries) checkBegin(request admin.DeliveryBegin) error {
 	err := checkLength("the id", request.ID, ledger.MaxID)
 	if err != nil {
 		d.notify(&call.InvalidID{Workflow: request.Workflow, Error: err.Error()})
+		return err
 	}
-	return err
+
+	if cause := request.ContentError; cause != "" {
+		d.notify(&call.Mistake{Kind: call.InvalidContent, Workflow: request.Workflow, Message: request.ID, Cause: cause})
+		return admin.Usage("the program cannot send the content of the message", "")
+	}
+	return nil
 }
 
 // fingerprintOf returns the fingerprint of a message's content, or "" if the program has sent none. Fingerprints are

@@ -17,6 +17,7 @@ var mistakeFindings = map[call.MistakeKind]func(notices.Mistake) *finding.Draft{
 	call.NestedWrite:    nestedWrite,
 	call.ReusedID:       reusedID,
 	call.ChangedRequest: changedRequest,
+	call.InvalidContent: invalidContent,
 }
 
 // AddMistakes adds advice for each mistake that a program has reported.
@@ -42,6 +43,13 @@ func lateEffect(m notices.Mistake) *finding.Draft {
 		Explain("That happened to the message %.200q at %s, and perhaps to others.", m.ID, timestamp(m.At)).
 		Remedy("Ask the developer to make the handler wait for each effect, or to start a durable workflow.").
 		Remedy("Do the missing work by hand, because a message that is done does not run again.")
+}
+
+func invalidContent(m notices.Mistake) *finding.Draft {
+	return finding.Describe(admin.AdviceUnfinished, m.Workflow+" has invalid content",
+		"The workflow %.64q refuses messages, because their content cannot be compared.", m.Workflow).
+		Explain("The message %.200q has not begun at %s, with the error %.300q.", m.ID, timestamp(m.At), m.Cause).
+		Remedy("Ask the developer to pass only data as the content, and let the sender repeat those messages.")
 }
 
 func nestedWrite(m notices.Mistake) *finding.Draft {

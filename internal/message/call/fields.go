@@ -202,11 +202,12 @@ func (l *line) walkNotice(n Notice) {
 		l.text("error", &n.Error, unlimited)
 	case *Mistake:
 		l.operation("mistake")
-		oneOf(l, "mistake", &n.Kind, FailedEffect, LateEffect, NestedWrite, ReusedID, ChangedRequest)
+		oneOf(l, "mistake", &n.Kind, FailedEffect, LateEffect, NestedWrite, ReusedID, ChangedRequest, InvalidContent)
 		l.text("workflow", &n.Workflow, maxName)
 		l.text("message", &n.Message, MaxID)
 		l.text("effect", &n.Effect, unlimited)
 		l.text("path", &n.Path, unlimited)
+		l.text("cause", &n.Cause, unlimited)
 	case *Circling:
 		l.operation("circling")
 		l.text("workflow", &n.Workflow, maxName)

@@ -75,6 +75,9 @@ var examples = map[string]Call{
 	`seen|message="m"`: &Seen{ID: "m"},
 
 	`invalid-id|workflow="w"|error="no"`: &InvalidID{Workflow: "w", Error: "no"},
+	`mistake|mistake="invalid-content"|workflow="w"|message="m"|cause="no"`: &Mistake{
+		Kind: InvalidContent, Workflow: "w", Message: "m", Cause: "no",
+	},
 	`mistake|mistake="nested-write"|workflow="w"|message="m"|effect="e"|path="/a"`: &Mistake{
 		Kind: NestedWrite, Workflow: "w", Message: "m", Effect: "e", Path: "/a",
 	},

@@ -28,6 +28,8 @@ type Mistake struct {
 	Workflow, Message string
 	// Effect and Path are empty unless the mistake concerns an effect or a file.
 	Effect, Path string
+	// Cause is the program's error for InvalidContent.
+	Cause string
 }
 
 // MistakeKind says what a [Mistake] is.
@@ -47,6 +49,8 @@ const (
 	// ChangedRequest says that an unfinished HTTP request, which has begun effects, was repeated with another
 	// fingerprint.
 	ChangedRequest MistakeKind = "changed-request"
+	// InvalidContent says that a program cannot turn the content of a message into JSON.
+	InvalidContent MistakeKind = "invalid-content"
 )
 
 // Circling says that a message has failed for good, and has come back from a poison topic after the time Lap.

@@ -23,6 +23,7 @@ const (
 type Mistake struct {
 	Kind                       call.MistakeKind
 	Workflow, ID, Effect, Path string
+	Cause                      string
 	At                         time.Time
 }
 
@@ -47,6 +48,7 @@ func (b *Board) noteMistake(n *call.Mistake) {
 		ID:       n.Message,
 		Effect:   record.Cut(n.Effect, record.MaxName),
 		Path:     record.Cut(n.Path, call.MaxError),
+		Cause:    record.Cut(n.Cause, call.MaxError),
 		At:       time.Now(),
 	}
 
