@@ -3,5 +3,5 @@
 //
 //	.ci/run languages
 //
-// The tests need Node.js with npm, a JDK, Redis, curl and jq.
+// The tests need Node.js with npm, Python, a JDK, Redis, curl and jq.
 package languages

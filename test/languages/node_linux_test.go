@@ -79,6 +79,7 @@ func TestNode(t *testing.T) {
 	t.Run("evicted receipt", func(t *testing.T) { repeatAnEvictedOrder(t, project) })
 	t.Run("unit test", func(t *testing.T) { runUnitTest(t, project) })
 	t.Run("queue", func(t *testing.T) { switchAndKillAWorker(t, variant(t, project)) })
+	t.Run("queue with a pool", func(t *testing.T) { stopAWorkerWithAPool(t, variant(t, project)) })
 	t.Run("outcomes", func(t *testing.T) { compareOutcomes(t, variant(t, project)) })
 	t.Run("beside Go", func(t *testing.T) { shareOrdersWithGo(t, variant(t, project)) })
 	t.Run("beside the release", func(t *testing.T) { shareOrdersWithRelease(t, variant(t, project)) })

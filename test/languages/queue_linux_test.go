@@ -1,7 +1,9 @@
 package languages
 
 import (
+	"context"
 	"fmt"
+	"os"
 	"os/exec"
 	"slices"
 	"strconv"
@@ -118,5 +120,41 @@ func switchAndKillAWorker(t *testing.T, dir string) {
 		if len(repeated) > 1 || (order == trapped && !slices.Equal(repeated, []string{"ship"})) {
 			t.Errorf("the kill has repeated %q of %s, want at most the call that it has interrupted", repeated, order)
 		}
+	}
+}
+
+// pooledHandler keeps its process alive, as a database's pool does. Its first attempt changes the data of its job, and
+// then fails.
+const pooledHandler = `import { Queue } from "bullmq";
+const queue = new Queue("orders", { connection: { url: process.env.REDIS_URL } });
+
+export async function fulfil({ effect }, order) {
+  const receipt = await effect("charge", () => "receipt");
+  if (!order.progress) {
+    await (await queue.getJob("1")).updateData({ ...order, progress: "charged" });
+    throw new Error("the carrier is down");
+  }
+  return receipt;
+}
+`
+
+// stopAWorkerWithAPool checks that the guide's worker finishes a job whose data has changed, and ends at its signal.
+func stopAWorkerWithAPool(t *testing.T, dir string) {
+	t.Parallel()
+	q := startQueue(t, dir)
+	must(t, os.WriteFile(dir+"/fulfil.js", []byte(pooledHandler), 0o600))
+	_, socket := startAlone(t)
+	q.add("order-", 1)
+
+	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	defer cancel()
+	worker := exec.CommandContext(ctx, "node", dir+"/worker.js")
+	worker.Env = append(os.Environ(), "REDIS_URL="+q.url, "INTERLOK_HA_SOCKET="+socket)
+	must(t, worker.Start())
+	q.wantEnded(nil, "order-0 completed receipt")
+
+	must(t, worker.Process.Signal(syscall.SIGTERM))
+	if err := worker.Wait(); err != nil {
+		t.Errorf("after SIGTERM the worker has ended with %v, want it to exit by itself", err)
 	}
 }
