@@ -61,13 +61,12 @@ func (n *Node) ownMasterReport() *peerinfo.MasterReport {
 		Slaves:    n.caches.Stats().Slaves,
 		Consumers: n.notices.Consumers(),
 
-		HealthError: n.healthError(),
+		HealthError: n.watcher.HealthError(),
 	}
-	if lasting := n.lastingProblems.Load(); lasting != nil {
-		r.Problems = slices.DeleteFunc(slices.Clone(*lasting), func(p admin.Finding) bool {
-			return !diagnose.IsAboutWork(p)
-		})
-	}
+
+	r.Problems = slices.DeleteFunc(slices.Clone(n.watcher.LastingProblems()), func(p admin.Finding) bool {
+		return !diagnose.IsAboutWork(p)
+	})
 	return r
 }
 

@@ -8,12 +8,12 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/broadcast"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/cacheapi"
 	"github.com/interlok-ha/interlok-ha/instance/internal/compare"
 	"github.com/interlok-ha/interlok-ha/instance/internal/control"
-	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/instance/internal/events"
 	"github.com/interlok-ha/interlok-ha/instance/internal/history"
 	"github.com/interlok-ha/interlok-ha/instance/internal/keyring"
@@ -23,10 +23,11 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
 	"github.com/interlok-ha/interlok-ha/instance/internal/rehearsal"
 	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
-	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
+	"github.com/interlok-ha/interlok-ha/instance/internal/watch"
 	"github.com/interlok-ha/interlok-ha/instance/internal/work"
-	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminserver"
+	"github.com/interlok-ha/interlok-ha/internal/advice/finding"
+	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
 	"github.com/interlok-ha/interlok-ha/internal/message/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/message/notices"
 	"github.com/interlok-ha/interlok-ha/internal/network/mcast"
@@ -37,19 +38,23 @@ import (
 	"github.com/interlok-ha/interlok-ha/replica"
 )
 
-// This file has the groups of fields that [Node] embeds.
+// Node is one instance of a cluster.
+type Node struct {
+	cfg      Config               // the argument of New
+	settings *config.Settings     // the same as cfg.Settings
+	target   shell.Target         // the cluster on which advised commands act
+	install  finding.Installation // where advised settings are changed
+	started  time.Time            // when New was called
+	quit     func(error)          // ends Run, which then returns the given error
 
-// identity says who this instance is to its peers.
-type identity struct {
+	// These fields say who this instance is to its peers.
 	id        heartbeat.InstanceID // identifies this process; it is new at each start
 	voterName string               // name under which this instance has its vote; it stays if the host is renamed
 	lacksName bool                 // whether it votes in a container without failover.name and failover.cluster.id
 	// deathSecret proves that a report of this process's death is genuine. Heartbeats contain only its hash.
 	deathSecret [32]byte
-}
 
-// electionParts elect the master.
-type electionParts struct {
+	// These parts elect the master.
 	protocol    protocol.Protocol // the rules in use: elections, or Interlok's protocol 3.3
 	manager     *failover.Manager // runs the state machine of that protocol
 	store       *failover.Store   // keeps its state on disk, and locks the state directory
@@ -60,20 +65,16 @@ type electionParts struct {
 	witness     votingDatabase    // the database that has a vote; nil if no witness is configured
 	founded     atomic.Bool       // whether the cluster has an id, and has had a master
 	renewals    atomic.Uint64     // how often the permission to work was extended
-}
 
-// networkParts carry the heartbeats.
-type networkParts struct {
+	// These parts carry the heartbeats.
 	keyring   *keyring.Keyring   // the cluster's keys and the API's token, which can be reloaded
 	links     *mcast.Conn        // the sockets for heartbeats; nil if the packets go by TCP
 	listen    *listen.Service    // receives and checks the peers' packets
 	broadcast *broadcast.Service // signs and sends this instance's packets
 	senders   senders            // the instances and addresses from which valid packets have arrived
 	probes    probeLimiter       // limits the connections that test whether a silent peer has died
-}
 
-// cacheParts hold this instance's copy of the replicated cache.
-type cacheParts struct {
+	// These parts hold this instance's copy of the replicated cache.
 	cache           cache.Internal             // the copy itself
 	replica         *replica.Replica           // joins the copy with the election
 	caches          cacheapi.API               // answers the API's requests for entries
@@ -89,10 +90,8 @@ type cacheParts struct {
 	// Only the goroutine that delivers the cache's events uses these fields.
 	cacheLog     *events.CacheLog     // logs those events
 	lastDeadPeer heartbeat.InstanceID // instance whose death was reported last
-}
 
-// messageParts record the progress of the service's messages in the cache.
-type messageParts struct {
+	// These parts record the progress of the service's messages in the cache.
 	profiler   *profiler.Profiler // passes the events of the hooks in this process to the plugins
 	steps      *steps.Tracker     // receives the hooks of programs in other processes
 	ledger     *ledger.Ledger     // decides whether a message or an effect runs, or is skipped
@@ -104,10 +103,8 @@ type messageParts struct {
 	metrics    io.WriterTo        // counts the steps for /metrics
 	profile    *profile.Profile   // sums up the durations of steps, together with the peers
 	rehearsal  *rehearsal.Summary // the results of rehearsed takeovers; nil unless the instance rehearses
-}
 
-// serviceParts run the user's service on the master, or accompany it.
-type serviceParts struct {
+	// These parts run the user's service on the master, or accompany it.
 	work        work.Work                // starts and stops the command or function
 	command     *work.Command            // the same as work if that is a command, otherwise nil
 	commandPort *adminserver.CommandPort // where COMMAND can use the API; nil without COMMAND, or without a free port
@@ -117,34 +114,12 @@ type serviceParts struct {
 	health      *workload.Health         // runs the health check; nil if there is none
 	fence       *work.Fence              // runs the command that switches an earlier master off
 	notifier    *work.Notifier           // runs failover.notify.command at each change of role
-}
 
-// apiParts serve the API, and collect what it reports about the past and about the peers.
-type apiParts struct {
+	// These parts serve the API, and collect what it reports about the past and about the peers.
 	admin         *adminserver.Server // the HTTP server
 	feed          *events.Feed        // sends the events of this instance to subscribers
 	history       *history.History    // the terms of the masters, and other changes of the cluster
 	peerReports   *compare.Peers      // the settings and keys that the peers have reported
 	masterReports masterReports       // what the master has last reported to this slave
-}
-
-// observations are the latest results of the periodic checks. The snapshots in facts.go read them.
-type observations struct {
-	machine machineHealth                   // the state of this machine's disk and memory
-	uptime  atomic.Pointer[diagnose.Uptime] // the outages of the service; written by watchUptime
-
-	// stallFindings has the stalled deliveries, and is nil unless the service works here. sweepLeftovers writes it.
-	stallFindings atomic.Pointer[stuck.Findings]
-
-	// watchProblems writes these fields.
-	lastingProblems atomic.Pointer[[]admin.Finding]    // problems that have existed for a while
-	runsAdvice      atomic.Pointer[[]admin.Finding]    // why runs of workflows wait
-	slowSlaves      atomic.Pointer[[]cache.InstanceID] // the slaves that do not catch up
-	unsynced        atomic.Pointer[diagnose.Unsynced]  // the slaves that stay reported until they are in sync
-	certUnusable    atomic.Bool                        // whether the files of the API's certificate are unusable
-	unclaimed       messages.Unclaimed                 // finds messages that nobody takes up
-
-	// recordHealthCheck writes these fields.
-	healthResult     atomic.Pointer[error]     // the result of the last health check
-	healthFailsSince atomic.Pointer[time.Time] // when a service that had worked began to fail its checks, or nil
+	watcher       watch.Watcher       // the results of the periodic checks
 }

@@ -1,64 +1,19 @@
 package instance
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"net/netip"
 	"os"
 	"slices"
-	"strings"
 	"testing"
 	"time"
-
-	"github.com/rs/zerolog"
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
 )
-
-// A problem is logged when it begins and when it ends, whatever its text says
-// meanwhile.
-func TestProblemsAreTold(t *testing.T) {
-	var log bytes.Buffer
-	n := &Node{cfg: Config{Log: zerolog.New(&log)}}
-	logged := map[admin.Finding]string{}
-	a, b := admin.Finding{Code: admin.ProblemKey, Text: "at x"}, admin.Finding{Code: admin.ProblemKey, Text: "at y"}
-	c := admin.Finding{Code: admin.ProblemMulticast, Text: "silent"}
-	for _, step := range []struct {
-		now  []admin.Finding
-		want string // level, code and text of each line
-	}{
-		{nil, ""},
-		{[]admin.Finding{a, b}, "warn key at x"},
-		{[]admin.Finding{b, c}, "warn multicast silent"},
-		{[]admin.Finding{c}, "info key No longer: at x"},
-		{nil, "info multicast No longer: silent"},
-		{[]admin.Finding{a}, "warn key at x"},
-	} {
-		log.Reset()
-		n.logProblems(step.now, false, logged)
-		got := strings.NewReplacer(`{"level":"`, "", `","problem":"`, " ", `","message":"`, " ", `"}`, "", "\n", "").Replace(log.String())
-		if got != step.want {
-			t.Errorf("%v: logged %q, want %q", step.now, got, step.want)
-		}
-	}
-}
-
-func TestForcedMasterIsLoggedAlthoughTheQuorumWasLostBefore(t *testing.T) {
-	var log bytes.Buffer
-	n, logged := &Node{cfg: Config{Log: zerolog.New(&log)}}, map[admin.Finding]string{}
-	n.logProblems([]admin.Finding{{Code: admin.ProblemQuorumLost, Text: "too few votes"}}, false, logged)
-	for range 2 {
-		n.logProblems([]admin.Finding{{Code: admin.ProblemQuorumLost, Text: "master by force"}}, true, logged)
-	}
-	got := log.String()
-	if strings.Count(got, "master by force") != 1 || !strings.Contains(got, "No longer: too few votes") {
-		t.Errorf("the log is %s", got)
-	}
-}
 
 // Two instances with one name are one, for as long as both live.
 func TestClonesAreTold(t *testing.T) {
