@@ -35,7 +35,7 @@ func TestAnnouncedCacheAddress(t *testing.T) {
 			}
 			defer n.close()
 			port := n.cache.Addr().Port()
-			if got := n.electionConfig().Cache; got != netip.AddrPortFrom(netip.MustParseAddr(tt.first), port) {
+			if got := n.cache.Advertised(); got != netip.AddrPortFrom(netip.MustParseAddr(tt.first), port) {
 				t.Errorf("it listens at %v, and announces %v", n.cache.Addr(), got)
 			}
 			err = n.relocateCache(netip.MustParseAddr("127.0.0.9"))
