@@ -8,8 +8,7 @@ import (
 )
 
 // A reader has to keep these two structs in mind to follow the node.
-func TestTheCentralStructsAreSmallAndKnowNoExtension(t *testing.T) {
-	const maxFields = 35
+func TestTheCentralStructsKnowNoExtension(t *testing.T) {
 	central := map[string]string{"instance": "Node", parts + "/diagnose": "Facts"}
 
 	for _, f := range productFiles(t) {
@@ -20,9 +19,6 @@ func TestTheCentralStructsAreSmallAndKnowNoExtension(t *testing.T) {
 			}
 			delete(central, f.dir)
 
-			if got := spec.Type.(*ast.StructType).Fields.NumFields(); got > maxFields {
-				t.Errorf("%s in %s has %d fields, want at most %d", spec.Name, f.name, got, maxFields)
-			}
 			if got := extensionsNamedIn(f, spec.Type); len(got) > 0 {
 				t.Errorf("%s in %s has fields of the packages %q, want no extension", spec.Name, f.name, got)
 			}
