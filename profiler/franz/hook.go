@@ -24,8 +24,8 @@ import (
 // check its promise. Elsewhere, wait with ProduceSync or Flush before the workflow returns.
 //
 // The record that [Consume] has passed to a handler belongs to that message with any context, as does a copy that has
-// the same non-nil Context. Unless its context names one effect, each running effect of the message waits for it. So give
-// an optional copy a Context of its own.
+// the same non-nil Context. Unless its context names one effect, each running effect of the message waits for it. So
+// give an optional copy a Context of its own.
 //
 // Inside a workflow, each record waits for the commit of its own start, so prefer [Produce] for several records. A hook
 // cannot return an error. If the cluster refuses a record, the hook logs the reason, and the client fails that record

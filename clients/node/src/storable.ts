@@ -13,7 +13,11 @@ export type StorableResult<T> = [Refusal<T>] extends [never]
 type Refusal<T> = true extends IsRefused<T, []> ? any : never;
 
 /** Is true if no member of the union T can be stored. So `Date | null` passes, because its value may always be null. */
-type IsRefused<T, Depth extends unknown[]> = [T] extends [never] ? false : true extends CanStore<T, Depth> ? false : true;
+type IsRefused<T, Depth extends unknown[]> = [T] extends [never]
+  ? false
+  : true extends CanStore<T, Depth>
+    ? false
+    : true;
 
 /** Judges each member of a union. Only six levels count, so that a recursive type ends. */
 type CanStore<T, Depth extends unknown[]> = Depth["length"] extends 6

@@ -63,7 +63,8 @@ func TestNotificationReportsHowItHasEnded(t *testing.T) {
 
 // A fence script may need sudo, which the flag no_new_privs would break.
 func TestNotificationKeepsThePrivilegesOfItsInstance(t *testing.T) {
-	script := fmt.Sprintf(`test "$(grep NoNewPrivs /proc/$$/status)" = "$(grep NoNewPrivs /proc/%d/status)"`, os.Getpid())
+	const compare = `test "$(grep NoNewPrivs /proc/$$/status)" = "$(grep NoNewPrivs /proc/%d/status)"`
+	script := fmt.Sprintf(compare, os.Getpid())
 	if err := Notify(t.Context(), time.Hour, shell(script), os.Environ()); err != nil {
 		t.Errorf("the script and its instance differ in no_new_privs: %v", err)
 	}
