@@ -20,11 +20,13 @@ const (
 	sectionMembers   = 6
 	sectionLevels    = 7
 	sectionProgram   = 8
+	sectionWork      = 9
 )
 
 const (
 	membersSize = 4
 	programSize = 4
+	workSize    = 16
 )
 
 // The section with the levels of the sender's release has these fields, see PROTOCOL.md §4.4:
@@ -177,6 +179,11 @@ func (p *Packet) sections(w *wire) {
 			w.buf = append(w.buf, sectionProgram, programSize)
 			number(w, &p.Program)
 		}
+
+		if p.LastWork != (LogPos{}) {
+			w.buf = append(w.buf, sectionWork, workSize)
+			number(w, &p.LastWork.Epoch, &p.LastWork.N)
+		}
 		return
 	}
 
@@ -202,6 +209,8 @@ func (p *Packet) sections(w *wire) {
 			number(&body, &p.Levels.Level, &p.Levels.Oldest)
 		case kind == sectionProgram && length >= programSize:
 			number(&body, &p.Program)
+		case kind == sectionWork && length >= workSize:
+			number(&body, &p.LastWork.Epoch, &p.LastWork.N)
 		}
 	}
 }

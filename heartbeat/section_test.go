@@ -205,3 +205,18 @@ func TestProgramSection(t *testing.T) {
 		t.Errorf("program = %x, %v; want %x", got.Program, err, p.Program)
 	}
 }
+
+func TestWorkSection(t *testing.T) {
+	c, p := codec(t, "default", 0), fullPacket()
+	p.Traits = announce.TraitSections
+	p.LastWork = LogPos{Epoch: 7, N: 0x0102}
+	const want = "\x09\x10" + "\x00\x00\x00\x00\x00\x00\x00\x07" + "\x00\x00\x00\x00\x00\x00\x01\x02"
+	if b := p.append(nil); !strings.HasSuffix(string(b), want) {
+		t.Errorf("the packet ends with %x, want %x", b[len(b)-len(want):], want)
+	}
+
+	var got Packet
+	if b, err := c.Seal(nil, p); err != nil || c.Open(b, &got) != nil || got.LastWork != p.LastWork {
+		t.Errorf("last work = %v, %v; want %v", got.LastWork, err, p.LastWork)
+	}
+}

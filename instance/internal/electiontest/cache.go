@@ -85,22 +85,23 @@ func (l *wlog) contains(s seg, n uint64) bool {
 // copyOf is one instance's part of the cache.
 type copyOf struct {
 	log    wlog
-	sealed uint64         // frames of lesser epochs are refused
-	pulled uint64         // the greatest epoch that pulled from it
-	told   election.LogAt // what the machine knows
-	sure   time.Duration  // local time; see election.LogAt
-	reigns bool           // writes, and feeds the slaves
-	ended  bool           // no more records: it hands over
-	heir   *node          // who must hold all of it before that is told
-	epoch  uint64         // it writes under
-	acked  uint64         // all up to here has been acknowledged
-	run    uint64         // numbers the reigns' ticks
-	member []member       // by node
-	lost   bool           // this opening told of a loss
-	gave   wlog           // what it gave up for another log, and kept as orphans
-	pull   uint64         // numbers the barriers
-	waits  int            // answers that are outstanding
-	to     *node          // the slave's master
+	opened heartbeat.LogPos // the end of the log when its last term began
+	sealed uint64           // frames of lesser epochs are refused
+	pulled uint64           // the greatest epoch that pulled from it
+	told   election.LogAt   // what the machine knows
+	sure   time.Duration    // local time; see election.LogAt
+	reigns bool             // writes, and feeds the slaves
+	ended  bool             // no more records: it hands over
+	heir   *node            // who must hold all of it before that is told
+	epoch  uint64           // it writes under
+	acked  uint64           // all up to here has been acknowledged
+	run    uint64           // numbers the reigns' ticks
+	member []member         // by node
+	lost   bool             // this opening told of a loss
+	gave   wlog             // what it gave up for another log, and kept as orphans
+	pull   uint64           // numbers the barriers
+	waits  int              // answers that are outstanding
+	to     *node            // the slave's master
 	toID   heartbeat.InstanceID
 	open   bool
 	heard  time.Duration    // the last frame, local time
@@ -164,7 +165,13 @@ func (s *sim) keeps() bool { return s.sc.Seed%2 == 1 || s.sc.Durable }
 
 // logAt is what the machine is to know.
 func (n *node) logAt() election.LogAt {
+	lastWork := n.c.log.pos()
+	if n.spec.Idle && n.c.reigns {
+		lastWork = n.c.opened
+	}
+
 	return election.LogAt{
+		LastWork:  lastWork,
 		Log:       n.c.log.pos(),
 		Sync:      n.s.sc.Cache == CacheSync,
 		Async:     n.s.sc.Cache == CacheAsync || n.s.sc.Cache == CacheFenced,
@@ -193,6 +200,7 @@ func (n *node) cacheDoes(e election.Event) {
 			c.member[i].in, c.member[i].acked = false, 0
 			c.member[i].counted = 0
 		}
+		c.opened = c.log.pos()
 		first := c.log.end + 1
 		c.tally = tally{holders: c.tally.holders, first: first, from: first, probe: first, probedAt: n.local()}
 		c.intact = true

@@ -94,6 +94,7 @@ var rules = []namedRule{
 	{name: "restored", off: rule.Restored},
 	{name: "founding", off: rule.Founding},
 	{name: "stranger", off: rule.Stranger},
+	{name: "idle", off: rule.Idle},
 	{name: "memory", lack: LackMemory},
 	{name: "keeper", lack: LackKeeper},
 	{name: "pull-seal", lack: LackPullSeal},

@@ -52,6 +52,7 @@ type Node struct {
 	Voters    string // names, with commas; "" = everyone
 	As        string // has this name on the wire: a clone
 	Continue  bool   // isolation: continue
+	Idle      bool   // as master it only retries, so its records are no work
 	Command   bool   // a refused connection to it says nothing
 	Release   int    // the level of the node's release; 0 = this one
 	NoCommits bool   // votes, but has no election.Config.Commits
@@ -284,6 +285,8 @@ func parseNode(f []string) (Node, error) {
 			n.NoCopy = true
 		case "continue":
 			n.Continue = true
+		case "idle":
+			n.Idle = true
 		case "command":
 			n.Command = true
 		case "nocommits":
@@ -399,6 +402,9 @@ func (s *Scenario) String() string {
 		}
 		if n.Continue {
 			line += " continue"
+		}
+		if n.Idle {
+			line += " idle"
 		}
 		if n.Command {
 			line += " command"

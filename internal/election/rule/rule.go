@@ -144,4 +144,6 @@ const (
 	Founding
 	// Stranger means that agreed voters ignore a cluster that was founded without them.
 	Stranger
+	// Idle means that a newer master that has not worked gives way to an older one that has.
+	Idle
 )
