@@ -88,7 +88,9 @@ func TestIntactWhenTheSettingChanges(t *testing.T) {
 				})
 
 				want := Integrity{Intact: isDurable, Durable: isDurable}
-				if got := openCache(t, keptBy(dirAfterCrash(t, dir), isDurable)).Integrity(); got != want {
+				restarted := openCache(t, keptBy(dirAfterCrash(t, dir), isDurable))
+				want.LastWork = restarted.Pos()
+				if got := restarted.Integrity(); got != want {
 					t.Errorf("after a crash: %+v, want %+v", got, want)
 				}
 

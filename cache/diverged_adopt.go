@@ -102,8 +102,24 @@ func takeBatch(all []*divergedEntry) (batch, rest []*divergedEntry) {
 type divergedOffer struct {
 	hasBegun bool
 	unsent   []*divergedEntry
-	lastSent divergedID
+	lastSent []*divergedEntry
 	sentAt   time.Duration
+	// owesEnd says that the master pauses until an empty batch marks the end of the offer; see diverged_pause.go.
+	owesEnd bool
+}
+
+// takeEndOfOffer reports whether this slave now has to mark the end of its diverged entries on the stream conn. It is
+// called after each frame, and so after nextDivergedBatch.
+func (c *Cache) takeEndOfOffer(conn *secure.Conn) bool {
+	s := &c.stream
+	offer := &s.divergedOffer
+	hasSentAll := s.conn == conn && s.state != stateSnapshot && len(offer.unsent) == 0
+	if !offer.owesEnd || !hasSentAll {
+		return false
+	}
+
+	offer.owesEnd = false
+	return true
 }
 
 // nextDivergedBatch returns the diverged entries that this slave has to send now. The callback pause may release the
@@ -123,17 +139,24 @@ func (c *Cache) nextDivergedBatch(pause func() bool) (batch []*divergedEntry, ok
 		offer.unsent = sorted
 	}
 
-	// The master logs nothing for an entry that it refuses, so the wait for its answer is limited.
-	awaitsAnswer := c.pendingDiverged[offer.lastSent] != nil && c.uptime()-offer.sentAt < c.idleTimeout()/2
-	if awaitsAnswer || len(offer.unsent) == 0 {
+	if len(offer.unsent) == 0 {
+		return nil, true
+	}
+
+	// The master logs nothing for an entry that it refuses or contests. So any entry that comes back counts as its
+	// answer, and the wait for that is limited.
+	hasComeBack := func(o *divergedEntry) bool { return c.pendingDiverged[o.divergedID] == nil }
+	isAnswered := offer.lastSent == nil || slices.ContainsFunc(offer.lastSent, hasComeBack)
+	if !isAnswered && c.uptime()-offer.sentAt < min(c.idleTimeout(), c.cfg.DivergedWait)/2 {
 		return nil, true
 	}
 
 	batch, offer.unsent = takeBatch(offer.unsent)
-	offer.lastSent = batch[len(batch)-1].divergedID
+	offer.lastSent = batch
 	offer.sentAt = c.uptime()
 	if len(offer.unsent) == 0 {
 		offer.unsent = nil // This frees the entries.
+		offer.lastSent = nil
 	}
 	return batch, true
 }
@@ -156,8 +179,9 @@ func sendDiverged(conn *secure.Conn, all []*divergedEntry) error {
 }
 
 // adoptDiverged decodes diverged entries, which a slave has sent, and appends them to the replication log.
-// While writing is stopped by [Cache.Seal], it queues up to maxDiverged of them instead.
-func (c *divergedAdopter) adoptDiverged(body []byte) error {
+// While writing is stopped by [Cache.Seal], it queues up to maxDiverged of them instead. An empty body marks the end
+// of that slave's entries.
+func (c *divergedAdopter) adoptDiverged(from InstanceID, body []byte) error {
 	var all []*divergedEntry
 	var rec oplog.Record
 	for len(body) > 0 {
@@ -180,6 +204,11 @@ func (c *divergedAdopter) adoptDiverged(body []byte) error {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if len(all) == 0 {
+		defer c.endPausesFor(from)
+	}
+
+	c.extendPausesFor(from)
 	if c.writable || len(c.pendingDiverged)+len(all) <= maxDiverged {
 		c.addPendingDiverged(all, func() bool { return true })
 		c.adoptPendingDiverged()
@@ -323,6 +352,7 @@ func (c *divergedAdopter) adoptPendingDiverged() {
 		var batch []*divergedEntry
 		batch, rest = takeBatch(rest)
 		c.logDiverged(c.claimPending(batch))
+		c.lastWork.Store(c.local.log.Last())
 		c.wakeReaders()
 		c.evictAfterAdoption()
 	}

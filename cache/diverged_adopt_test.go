@@ -71,7 +71,7 @@ func TestMalformedFrameOfDivergedEntriesIsRejectedAsAWhole(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newAdoptingMaster(t)
-			err := m.cache.adoptDiverged(slices.Concat(valid, tail))
+			err := m.cache.adoptDiverged(InstanceID{}, slices.Concat(valid, tail))
 
 			if !errors.Is(err, errMalformed) || m.listed() != "" {
 				t.Errorf("error = %v, and listed = %q, want %v and none", err, m.listed(), errMalformed)
@@ -83,7 +83,7 @@ func TestMalformedFrameOfDivergedEntriesIsRejectedAsAWhole(t *testing.T) {
 func TestLimitOfQueuedDivergedEntriesDoesNotApplyToAWritableMaster(t *testing.T) {
 	m := newAdoptingMaster(t)
 	body := bytes.Repeat(storeDiverged("k", "v", asFinished).append(nil), maxDiverged+1)
-	if err := m.cache.adoptDiverged(body); err != nil {
+	if err := m.cache.adoptDiverged(InstanceID{}, body); err != nil {
 		t.Fatal(err)
 	}
 

@@ -76,7 +76,7 @@ func TestOrphansThatAreNotMerged(t *testing.T) {
 			// The master's entries are of 1000 ms or later. The diverged one has the time 0, and is not committed.
 			o := &divergedEntry{divergedID: divergedID{DefaultName, "k", Reign{1, InstanceID{9}}},
 				value: []byte("done")}
-			if err := a.adoptDiverged(o.append(nil)); err != nil {
+			if err := a.adoptDiverged(InstanceID{}, o.append(nil)); err != nil {
 				t.Fatal(err)
 			}
 

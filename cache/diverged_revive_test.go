@@ -86,7 +86,7 @@ func TestFinishedOrphanStays(t *testing.T) {
 		o := &divergedEntry{divergedID: divergedID{DefaultName, "k", Reign{uint64(epoch), InstanceID{epoch}}},
 			value:          []byte(value),
 			originalRecord: 5, inFlight: inFlight}
-		if err := master.adoptDiverged(o.append(nil)); err != nil {
+		if err := master.adoptDiverged(InstanceID{}, o.append(nil)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -210,7 +210,7 @@ func TestWorkOfLongAgoIsOnlyListed(t *testing.T) {
 
 	o := &divergedEntry{divergedID: divergedID{DefaultName, "o-1", Reign{1, InstanceID{9}}},
 		originalRecord: 5, inFlight: true}
-	if err := a.adoptDiverged(o.append(nil)); err != nil {
+	if err := a.adoptDiverged(InstanceID{}, o.append(nil)); err != nil {
 		t.Fatal(err)
 	}
 

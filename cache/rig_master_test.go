@@ -265,7 +265,7 @@ func (m adoptingMaster) adopt(all ...*divergedEntry) {
 		body = o.append(body)
 	}
 
-	if err := m.cache.adoptDiverged(body); err != nil {
+	if err := m.cache.adoptDiverged(InstanceID{}, body); err != nil {
 		m.t.Fatal(err)
 	}
 }

@@ -8,13 +8,17 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// informCache passes an event of the election to the local cache, so that the cache learns a new peer's address or
-// replicates from a new master. Events of protocol 3.3 have no addresses and no epochs. The address is also missing if
-// the master's heartbeats reach only the peers, and not this instance.
+// informCache passes an event of the election to the local cache, so that the cache learns a new peer's address,
+// waits for the work of a second master, or replicates from a new one. Events of protocol 3.3 have no addresses and no
+// epochs. The address is also missing if the master's heartbeats reach only the peers, and not this instance.
 func (r *Replica) informCache(e election.Event) {
 	switch {
 	case e.Type == election.EventPeerJoined:
 		r.cache.Expect(cache.InstanceID(e.Peer), e.Addr)
+	case e.Type == election.EventConflict && e.Epoch > 0:
+		if messages, err := r.cache.Named(cache.DefaultName); err == nil { // No other cache has attempts to pause.
+			messages.Amender().AwaitWorkOf(cache.InstanceID(e.Peer), e.Epoch)
+		}
 	case e.Type == election.EventMaster && !e.Peer.IsZero() && e.Epoch > 0:
 		term := cache.Reign{Epoch: e.Epoch, Instance: cache.InstanceID(e.Peer)}
 		if e.Addr.IsValid() {

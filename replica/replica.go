@@ -126,6 +126,7 @@ func (r *Replica) describeCopy() election.LogAt {
 		SureUntil: sureUntil,
 		Copying:   r.cache.Copy().Copying,
 		Concluded: integrity.Concluded,
+		LastWork:  heartbeat.LogPos(integrity.LastWork),
 
 		Unreadable: integrity.Unreadable,
 	}

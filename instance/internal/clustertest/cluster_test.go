@@ -24,6 +24,7 @@ var (
 	firstSeed = flag.Uint64("seed", 1, "the first seed")
 	clusters  = flag.Int("clusters", effort.Count(2, 12), "how many seeds to try")
 	debug     = flag.Bool("debug", false, "add the events of each election and cache to the story")
+	follow    = flag.String("order", "", "add the order with this id to the story")
 )
 
 // The clusters have a lease of one second.
@@ -90,6 +91,11 @@ func newCluster(t *testing.T, seed uint64) *cluster {
 	}
 	for _, name := range names {
 		c.machines = append(c.machines, &machine{name: name, addr: c.fabric.Host(name).Addr()})
+	}
+
+	// The pause has to be right also if the idle side of a split wins.
+	if seed%4 == 1 {
+		c.rulesOff = rule.Idle
 	}
 
 	// On a slow link, callers go on for long while a split heals.
@@ -195,7 +201,7 @@ func (c *cluster) report() {
 
 		var story []string
 		for _, line := range c.story {
-			if line.order == nil || line.order == f.order {
+			if line.order == nil || line.order == f.order || (line.order.id == *follow) {
 				story = append(story, line.text)
 			}
 		}
@@ -204,8 +210,8 @@ func (c *cluster) report() {
 	}
 }
 
-// knownFaults are the kinds of findings that the healing of a split still causes.
-var knownFaults = []findingKind{repeated, repeatUnnamed, lost, lossUnnamed, falseAlarm}
+// knownFaults are the kinds of findings that a pair still causes.
+var knownFaults = []findingKind{repeatUnnamed, lossUnnamed, falseAlarm, falseWarning}
 
 var strict = flag.Bool("strict", false, "fail for the known faults too")
 

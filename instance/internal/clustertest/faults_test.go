@@ -215,7 +215,11 @@ const (
 )
 
 func (c *cluster) split(m *machine, how isolation) {
-	duration := upTo(c.rng, pick(c.rng, 2*lease, 10*lease, 30*lease))
+	c.splitFor(m, how, upTo(c.rng, pick(c.rng, 2*lease, 10*lease, 30*lease)), pick(c.rng, 0, lease/2))
+}
+
+// splitFor cuts a machine off. An unplugged one reaches callers and the receiver later than its peers, by the given lag.
+func (c *cluster) splitFor(m *machine, how isolation, duration, lag time.Duration) {
 	c.tell(nil, "%s is cut off for %v, unplugged: %v", m.name, duration, how == unplugged)
 	c.openGap()
 	c.locked(func() { m.isUnplugged = how == unplugged })
@@ -226,8 +230,9 @@ func (c *cluster) split(m *machine, how isolation) {
 	time.Sleep(duration)
 	c.tell(nil, "the split heals")
 	c.fabric.HealAll()
-	c.locked(func() { m.isUnplugged = false })
 	c.closeGap()
+	time.Sleep(lag)
+	c.locked(func() { m.isUnplugged = false })
 }
 
 // isSettled reports whether there is one master, whose slaves are all in sync.

@@ -114,19 +114,20 @@ func (p *process) openReplica(network *cachetest.Host, heartbeats *heartbeatSock
 
 	var err error
 	p.cache, err = r.OpenCache(cache.Config{
-		Cluster:   "shop",
-		Name:      name,
-		Instance:  cache.InstanceID(p.id),
-		Bind:      netip.AddrPortFrom(p.machine.addr, cachetest.Port),
-		Format:    mirror.Format(),
-		RingBytes: 1 << 20,
-		MaxBytes:  256 << 20,
-		Dir:       p.cacheDir(p.machine),
-		Durable:   true,
-		Quorum:    p.quorum > 0,
-		OnEvent:   p.observeCache,
-		Network:   queueingHost{network},
-		Now:       p.now,
+		Cluster:      "shop",
+		Name:         name,
+		Instance:     cache.InstanceID(p.id),
+		Bind:         netip.AddrPortFrom(p.machine.addr, cachetest.Port),
+		Format:       mirror.Format(),
+		RingBytes:    1 << 20,
+		MaxBytes:     256 << 20,
+		DivergedWait: lease,
+		Dir:          p.cacheDir(p.machine),
+		Durable:      true,
+		Quorum:       p.quorum > 0,
+		OnEvent:      p.observeCache,
+		Network:      queueingHost{network},
+		Now:          p.now,
 	})
 	p.must(err)
 	p.entries, err = p.cache.Named(cache.DefaultName)

@@ -3,6 +3,7 @@ package clustertest
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -178,6 +179,12 @@ func (a attempt) noteCall(effect string, after []receipt) (receipt, error) {
 	}
 	if effect == "ship" && o.isOutOfStock {
 		return receipt{}, errOutOfStock
+	}
+
+	// The former master may have stored another result, and cannot always know that nobody has relied on it.
+	ranElsewhere := func(c *call) bool { return c.effect == effect && c.machine != a.machine }
+	if a.quorum == 0 && slices.ContainsFunc(o.calls, ranElsewhere) {
+		a.gap.hasContest = true
 	}
 
 	a.tellLocked(o, "%s: %s of %s", a.machine.name, effect, o.id)

@@ -26,6 +26,7 @@ var furtherExamples = []func(*Facts){
 	withPastEvents, withEdits, withUnitAdvice, withWeakSettings, withFailures, withSlowSlaves, withFailingCheck,
 	withRecoveringSlave, withFailedStart,
 	func(f *Facts) { f.StandbyFails = true },
+	func(f *Facts) { f.Cache.Paused = true },
 	withWaitingHandover, withCopyingSuccessor, withUnkillableService, withUnsyncedPreferred,
 	withUnsupportedPeers, withOwnLoopback, withMasterOnLoopback, withUnrecognisedMessages,
 	func(f *Facts) {

@@ -80,6 +80,13 @@ func Chaos(m Mode, seed uint64, rounds int, f Faults) *Scenario {
 			Reorder: 0.02, Hold: scale(300 * time.Millisecond), Drift: 0.001},
 		Cache: m.Cache, Alone: scale(30 * time.Second),
 	}
+
+	// In most scenarios one node has no callers.
+	if idle := int(seed % uint64(len(m.Nodes)+1)); idle < len(m.Nodes) {
+		s.Nodes = slices.Clone(m.Nodes)
+		s.Nodes[idle].Idle = true
+	}
+
 	at := func(t time.Duration, verb string, args ...string) {
 		s.Actions = append(s.Actions, Action{At: scale(t).Round(scale(time.Millisecond)), Verb: verb, Args: args})
 	}

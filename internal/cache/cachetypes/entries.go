@@ -47,6 +47,14 @@ type Amender interface {
 	// IsContested reports whether a former master's version of a message or a run waits for [Owner.WhileIdle]. The
 	// owner then begins no attempt of it, and no effect.
 	IsContested(key string) bool
+	// NoteWork notes that the write at this position stands for work, and not for a mere attempt. A program's own
+	// writes count without that. See PROTOCOL.md §5.
+	NoteWork(at Pos)
+	// AwaitWorkOf begins a pause, because another master has become known. It does nothing with a quorum.
+	AwaitWorkOf(master InstanceID, epoch uint64)
+	// PausePhase returns a number that is odd during a pause, and grows at its beginning and at its end. In a pause the
+	// master waits for the work of another one, and the owners begin no attempt.
+	PausePhase() uint64
 	// SetOwner sets the owner of the messages, or that of the runs.
 	SetOwner(ofRuns bool, owner Owner)
 }

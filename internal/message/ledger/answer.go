@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
@@ -64,6 +65,8 @@ type Answer struct {
 	awaitsSignal bool
 	// list makes the answer to call.Due or call.Reported in place of a commit. It is nil for other calls.
 	list func() Answer
+	// deferred is a call that has to wait for the end of a pause, and whose answer then replaces this one.
+	deferred *call.Begin
 	// hasLargeReply says that the call has stored a reply whose body may have to make room later.
 	hasLargeReply bool
 	// isReport says that the commit is for a reported message, so a planned stop does not wait for it.
@@ -84,8 +87,8 @@ type Answer struct {
 func (a *Answer) NeedsCommit() bool { return a.term != 0 || a.WaitsAlone() }
 
 // WaitsAlone reports whether the answer has to pass [Session.Commit] without others, because it waits for the signal of
-// a planned stop, or for a list of thousands of messages.
-func (a *Answer) WaitsAlone() bool { return a.awaitsSignal || a.list != nil }
+// a planned stop, for a list of thousands of messages, or for the end of a pause.
+func (a *Answer) WaitsAlone() bool { return a.awaitsSignal || a.list != nil || a.deferred != nil }
 
 // Progress is what a delivery that begins takes over from the earlier ones.
 type Progress struct {

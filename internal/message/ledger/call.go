@@ -66,6 +66,8 @@ type Pending struct {
 	Err    error // why the answer is not valid after all
 	// Withdrawn is the end of a message or a producer whose start has failed with Err. It is nil otherwise.
 	Withdrawn call.Call
+	// Begun is the start of a delivery that has waited for the end of a pause, and may run now. It is nil otherwise.
+	Begun call.Call
 }
 
 // Server is a [Session] as the API uses it. Apply and Commit are separate, because the goroutine that reads the calls

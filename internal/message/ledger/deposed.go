@@ -27,6 +27,8 @@ type DeposedStore interface {
 type Contested interface {
 	// IsContested reports whether the store waits for the end of an attempt to compare the two versions.
 	IsContested(key string) bool
+	// IsPaused reports whether the store waits for the versions of the other side.
+	IsPaused() bool
 }
 
 // errContested refuses an effect, because the other side of a split may have completed it.

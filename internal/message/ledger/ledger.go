@@ -305,6 +305,7 @@ func (l *Ledger) hasResumer(r *record.Record) bool {
 func (l *Ledger) save(r *reservation) error {
 	r.unsaved = false
 	l.countAsWritten(r)
+	r.HasNewOutcome = r.unsavedEffect != ""
 	r.saveErr = l.store.Save(r.current())
 	r.Overdraws = false // promiseRoom permits that for one write.
 	if r.saveErr == nil {

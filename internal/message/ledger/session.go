@@ -31,6 +31,8 @@ type Session struct {
 	unrecordedWork map[uint64]bool
 	// ownStop is nil unless [Session.Drain] was called.
 	ownStop *plannedStop
+	// isClosed keeps a delivery that has waited for the end of a pause from beginning without its program.
+	isClosed bool
 }
 
 // warningCheckSeconds is how often a session looks for a warning, in seconds.
@@ -58,6 +60,7 @@ func (s *Session) Close() {
 	l.store.Lock()
 	defer l.store.Unlock()
 
+	s.isClosed = true
 	l.saveAll()
 	for number, r := range s.open {
 		if l.reservations[r.Key] == r {
@@ -120,6 +123,9 @@ func (s *Session) Apply(c call.Call) (a Answer, err error) {
 	l := s.ledger
 	switch c := c.(type) {
 	case *call.Begin:
+		if l.isPaused() {
+			return Answer{deferred: new(*c)}, nil
+		}
 		if c.Attempts > 0 {
 			l.searchInFlight() // The call may set a message aside, which has a limit.
 		}

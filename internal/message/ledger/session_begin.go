@@ -21,7 +21,7 @@ func (s *Session) begin(c *call.Begin) (Answer, error) {
 	term := l.term.Load()
 	left := l.leaseLeft(term)
 	switch {
-	case left == 0:
+	case left == 0, s.isClosed:
 		return Answer{}, ErrNotMaster
 	case s.open[c.Delivery] != nil:
 		return Answer{}, fmt.Errorf("the delivery %d is in progress already", c.Delivery)

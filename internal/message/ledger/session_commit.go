@@ -24,6 +24,10 @@ func (s *Session) Commit(all []Pending) {
 		all[0].Answer = all[0].Answer.list()
 		return
 	}
+	if len(all) == 1 && all[0].Answer.deferred != nil {
+		s.beginAfterPause(&all[0])
+		return
+	}
 
 	for i := range all {
 		if r := all[i].Answer.unsaved; r != nil {

@@ -65,6 +65,8 @@ type Record struct {
 	// Overdraws asks the store to accept the next write even if its memory is full. The record is in flight, and has
 	// grown only slightly, or by results for which the store had room a moment ago.
 	Overdraws bool
+	// HasNewOutcome says that the next write is the first with the final outcome of an effect.
+	HasNewOutcome bool
 
 	// The store sets the fields below when it loads a record.
 	DoneBy   []string      // the other workflows that have completed a message with this id

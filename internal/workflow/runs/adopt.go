@@ -263,7 +263,9 @@ func (t *term) adopt(key string) (*run, *Header) {
 	} else {
 		t.joinLane(r, &rec.Header)
 	}
-	if r.isBehind() && t.knowsAllRuns() { // An import may still bring the runs that are ahead of it.
+
+	// An import may still bring the runs that are ahead of this one. For those of another master, the term pauses.
+	if r.isBehind() && t.knowsAllRuns() && !rec.Message.Diverged {
 		r.lane.pausedUntil = time.Now().Add(importWait)
 	}
 	if rec.Parent {

@@ -139,11 +139,12 @@ func (e *Engine) Leads() bool {
 	return t != nil && t.ctx.Err() == nil && e.cfg.Master()
 }
 
-// awaitTerm returns the term. It waits while no master is known, because that may become this instance.
+// awaitTerm returns the term. It waits while no master is known, because that may become this instance, and while the
+// term is paused.
 func (e *Engine) awaitTerm(ctx context.Context) (*term, error) {
 	for {
 		if t := e.current(); t != nil {
-			return t, nil
+			return t, t.awaitResume(ctx)
 		}
 		if other := e.cfg.Other(); other != "" {
 			return nil, apierror.New(admin.KindNotMaster, "this instance is not master, "+other+" is",

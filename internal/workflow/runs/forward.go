@@ -112,6 +112,10 @@ func (e *Engine) serve(ctx context.Context, r request) (err error) {
 		return e.cfg.toAPIError(cachetypes.ErrNotMaster)
 	}
 
+	if err := t.awaitResume(ctx); err != nil {
+		return err
+	}
+
 	if r.Cancel != nil {
 		if err = e.operate(ctx, *r.Cancel, (*term).cancelOnce); err == nil {
 			return nil

@@ -189,7 +189,7 @@ func (t *term) reviewDelayedLanes() {
 // holds back; see order_retry.go. Those that need not wait any longer join their lane or their workflow's queue. Then,
 // in each lane in which no run has the turn, it passes the turn to the next run.
 func (t *term) passTurns() {
-	if !t.knowsAllRuns() {
+	if !t.knowsAllRuns() || t.isPaused() {
 		return
 	}
 

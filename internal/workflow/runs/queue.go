@@ -127,7 +127,7 @@ func (t *term) enqueue(r *run, resumed bool, wake int64) {
 
 // freeWorker returns the worker for the next attempt, or nil if none may begin.
 func (t *term) freeWorker(q *queue) (free *worker) {
-	if t.stopping() || q.freeSlots() <= 0 {
+	if t.stopping() || t.isPaused() || q.freeSlots() <= 0 {
 		return nil
 	}
 

@@ -142,6 +142,8 @@ type Record struct {
 	Message codec.Envelope // its State and Payload follow from the other fields
 	tail    []byte         // the events that are in no page
 	stored  bool           // whether the run was ever written to the cache
+	// hasNewWork says that the next write is the first with a start or with progress; see Event.isProgress.
+	hasNewWork bool
 }
 
 func keyOf(r flowapi.Run) string { return codec.RunPrefix + r.Workflow + "/" + r.ID }
@@ -178,6 +180,7 @@ func appendLine(b []byte, v any) []byte {
 func (r *Record) add(e Event) {
 	e.At = time.Now().UnixMilli()
 	r.Message.Updated = e.At
+	r.hasNewWork = r.hasNewWork || e.Type == EventStarted || e.isProgress()
 	r.tail = appendLine(r.tail, &e)
 }
 

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
@@ -51,8 +50,18 @@ func readVersion(side cachetypes.Side) *version {
 	return &version{rec, side, events}
 }
 
-// progress returns a text for each event that must not be lost. A mere attempt is no progress, and neither is a failure
-// that will be retried. Times are left out, so that the same outcome on both sides counts as one.
+// isProgress reports whether an event must not be lost. A mere attempt is no progress, and neither is a failure that
+// will be retried.
+func (e *Event) isProgress() bool {
+	switch e.Type {
+	case EventStarted, EventAttempt, EventSleep, EventSuspended, EventInterrupted, EventInDoubt, flowapi.GivenUp:
+		return false
+	}
+	return e.Type != EventError || e.Permanent
+}
+
+// progress returns a text for each event that is progress. Times are left out, so that the same outcome on both sides
+// counts as one.
 func (v *version) progress() map[string]bool {
 	all := map[string]bool{}
 	var signals inbox
@@ -62,8 +71,6 @@ func (v *version) progress() map[string]bool {
 	for _, e := range v.events {
 		round := 0 // A retry withdraws failures and cancels, so that they can happen again.
 		switch e.Type {
-		case EventStarted, EventAttempt, EventSleep, EventSuspended, EventInterrupted, EventInDoubt, flowapi.GivenUp:
-			continue
 		case EventSignal:
 			keys[signals.add(e)] = e.Key
 		case EventRecalled:
@@ -78,7 +85,7 @@ func (v *version) progress() map[string]bool {
 		if e.Signal != "" {
 			e.Key = keys[e.Signal]
 		}
-		if e.Type != EventError || e.Permanent {
+		if e.isProgress() {
 			all[fmt.Sprintf("%d %q", round, []string{e.Type, e.Step, e.Key, e.Signal, e.Error, string(e.Value)})] = true
 		}
 	}
@@ -203,7 +210,7 @@ func (v *version) replace(own *Record) *cachetypes.Verdict {
 }
 
 // isContested reports whether a run may begin no attempt and no step, because another version of it has arrived.
-func (t *term) isContested(r *run) bool { return t.store.named.Amender().IsContested(r.key) }
+func (t *term) isContested(r *run) bool { return t.amender.IsContested(r.key) }
 
 // WhileIdle implements [cachetypes.Owner].
 func (e runOwner) WhileIdle(key string, settle func() bool) {
@@ -242,11 +249,6 @@ func (t *term) reload(old *run) {
 		return
 	}
 
-	var pausedUntil time.Time
-	if old.lane != nil {
-		pausedUntil = old.lane.pausedUntil
-	}
-
 	// The queues skip a run that has ended.
 	hasWaiters := !old.ended
 	old.ended = true
@@ -255,9 +257,6 @@ func (t *term) reload(old *run) {
 	t.adoptAll([]string{old.key})
 
 	r := t.runs[old.key]
-	if r != nil && r.lane != nil {
-		r.lane.pausedUntil = pausedUntil // No import is under way.
-	}
 	if r != nil && hasWaiters && !r.ended {
 		r.end = old.end
 	} else if hasWaiters && old.end != nil {

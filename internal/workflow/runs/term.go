@@ -29,11 +29,13 @@ const (
 type term struct {
 	cfg          *Config
 	store        store
+	amender      cachetypes.Amender
 	ctx          context.Context // ends with the term
 	cancel       context.CancelFunc
 	loaded       atomic.Bool   // whether the inherited runs are known, except for the sleeping ones
 	allRead      chan struct{} // The channel is closed once all inherited runs are known.
 	draining     atomic.Bool
+	resumedPhase atomic.Uint64         // the cache's phase after the last pause whose runs the term has read
 	hasWorkflow  chan struct{}         // closed once the term has a workflow, so that it needs ticks
 	noteWorkflow func()                // closes hasWorkflow; safe to call again
 	stalled      atomic.Pointer[stall] // why commits fail; nil if the last one succeeded
@@ -120,6 +122,7 @@ func newTerm(cfg *Config, s store) *term {
 	t := &term{
 		cfg:          cfg,
 		store:        s,
+		amender:      s.named.Amender(),
 		hasWorkflow:  make(chan struct{}),
 		runs:         map[string]*run{},
 		ended:        map[string]*run{},
@@ -132,6 +135,7 @@ func newTerm(cfg *Config, s store) *term {
 		lateAttempts: map[string]*attempt{},
 		spans:        newSpans(cfg.Spans, cfg.Counter),
 	}
+	t.resumedPhase.Store(t.amender.PausePhase() &^ 1) // This rounds down to an even number.
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.noteWorkflow = sync.OnceFunc(func() { close(t.hasWorkflow) })
 	return t
@@ -144,6 +148,7 @@ func (t *term) run() {
 	go t.watchCycles()
 
 	for reconciled := time.Now(); t.awaitTick(); {
+		t.resumeAfterPause()
 		t.tick()
 		if time.Since(reconciled) > reconcileEvery {
 			t.reconcile()
@@ -513,6 +518,11 @@ func (t *term) save(r *run) error {
 		if err != nil {
 			return err
 		}
+		if r.rec.hasNewWork {
+			t.amender.NoteWork(at)
+			r.rec.hasNewWork = false
+		}
+
 		r.saved = at
 		t.lastSaved = at
 		r.rec.stored = true
