@@ -78,3 +78,18 @@ func TestStatusNamesDeliveriesThatDoNotGetOn(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusQuotesTheErrorThatBlocksAPartition(t *testing.T) {
+	m := messageAt("orders/3/4711", record.StageFailed)
+	m.InFlight = true
+	m.Source = record.Ordered
+	m.Attempts = StallTries
+	m.Since = exampleTime.Add(-2 * StallTime).UnixMilli()
+	m.Error = "the topic is closed"
+
+	status, _ := screensOf(m)
+	const want = `blocks its Kafka partition with the error "the topic is closed".`
+	if len(status) != 1 || !strings.Contains(status[0].Text, want) {
+		t.Errorf("the status has %+v, want one finding with %s", status, want)
+	}
+}
