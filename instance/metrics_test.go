@@ -123,7 +123,8 @@ func TestMetrics(t *testing.T) {
 			t.Errorf("%s names %q, %v", file, names, err)
 		}
 		for _, name := range names {
-			needsToken := strings.HasPrefix(name, "interlok_ha_profile_") // test/readers runs those queries.
+			// test/readers runs the queries that need the token.
+			needsToken := regexp.MustCompile("^interlok_ha_(profile|half_done)_").MatchString(name)
 			if !needsToken && !regexp.MustCompile(name+`\b`).MatchString(known) {
 				t.Errorf("%s names %s, which is no metric", file, name)
 			}

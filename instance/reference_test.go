@@ -66,6 +66,9 @@ func TestReference(t *testing.T) {
 		for _, l := range label.FindAllStringSubmatch(m[4], -1) {
 			labels = append(labels, l[1])
 		}
+		if strings.HasPrefix(m[1], "half_done_") { // These have a sample only after a minute.
+			labels = []string{"workflow"}
+		}
 		rows[m[1]] = manual.Row(manual.Code(m[1]), m[3], manual.Code(labels...), m[2])
 	}
 	for _, name := range slices.Sorted(maps.Keys(rows)) {

@@ -19,6 +19,7 @@ func (n *Node) openRuns() error {
 
 	settings := runs.Config{
 		Counter:  counter,
+		TermEnds: n.endOfTerm,
 		Target:   n.target,
 		Install:  n.install,
 		Instance: n.settings.Name,

@@ -25,6 +25,23 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The service of cluster {{ or $labels.exported_cluster $labels.cluster }} does not work on its master
+      # Prometheus needs the reader's token for this metric.
+      - alert: InterlokHaHalfDone
+        expr: |
+          max by (cluster, exported_cluster, workflow) ((interlok_ha_half_done_messages > 0)
+            * on (job, instance) group_left (cluster, exported_cluster) interlok_ha_info)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Nobody works on {{ $value }} half-done messages of {{ $labels.workflow }} in cluster {{ or $labels.exported_cluster $labels.cluster }}; interlok-ha status says more
+      - alert: InterlokHaInDoubt
+        expr: |
+          group by (cluster, exported_cluster) (interlok_ha_info
+            and on (job, instance) interlok_ha_advice{code="in-doubt"} == 1)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: An effect of an unfinished message in cluster {{ or $labels.exported_cluster $labels.cluster }} may have happened; interlok-ha status says more
       - alert: InterlokHaProblem
         expr: |
           max by (cluster, exported_cluster, code) ((interlok_ha_problem == 1)

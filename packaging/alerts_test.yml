@@ -57,3 +57,25 @@ tests:
       - eval_time: 8m
         expr: count(ALERTS{alertname="InterlokHaProblem", alertstate="firing"})
         exp_samples: [{labels: '{}', value: 2}]
+  - interval: 1m
+    input_series: # callers have given up on 25 orders; stock has an effect in doubt, and a harmless advice
+      - {series: 'interlok_ha_info{job="ha", instance="a", cluster="shop"}', values: '1x9'}
+      - {series: 'interlok_ha_info{job="ha", instance="b", cluster="stock"}', values: '1x9'}
+      - {series: 'interlok_ha_half_done_messages{job="ha", instance="a", workflow="orders"}', values: '25x9'}
+      - {series: 'interlok_ha_advice{job="ha", instance="a", code="in-doubt"}', values: '0x9'}
+      - {series: 'interlok_ha_advice{job="ha", instance="a", code="key-unset"}', values: '1x9'}
+      - {series: 'interlok_ha_advice{job="ha", instance="b", code="in-doubt"}', values: '1x9'}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: InterlokHaHalfDone}
+      - eval_time: 8m
+        alertname: InterlokHaHalfDone
+        exp_alerts:
+          - exp_labels: {cluster: shop, workflow: orders, severity: warning}
+            exp_annotations:
+              summary: Nobody works on 25 half-done messages of orders in cluster shop; interlok-ha status says more
+      - eval_time: 8m
+        alertname: InterlokHaInDoubt
+        exp_alerts:
+          - exp_labels: {cluster: stock, severity: warning}
+            exp_annotations:
+              summary: An effect of an unfinished message in cluster stock may have happened; interlok-ha status says more

@@ -28,9 +28,9 @@ how long it took, sorted by total time. The figures cover all masters, and are
 kept for a week. Within the last three hours, --since is rounded to a minute,
 and otherwise to an hour.
 
-A message that is retried has several ATTEMPTS, and a durable run counts once.
-PER MIN is their mean number in a minute, and FAILED counts those that have
-failed. SKIPPED counts the messages and steps that had already ended.
+A message that is retried has several ATTEMPTS, and a durable run counts when it
+ends. PER MIN is their mean number in a minute. FAILED includes those that were
+INTERRUPTED. SKIPPED counts the messages and steps that had already ended.
 
 SHARE is the step's share of its workflow's time, including what is still open.
 The rows (no step) and (sleeps and waits) have the rest of that time. Nested and
@@ -66,8 +66,8 @@ func printProfile(out *screen.Page, p admin.Profile, target shell.Target, now ti
 	}
 
 	rows := [][]string{{
-		"WORKFLOW", "STEP", ">ATTEMPTS", ">PER MIN", ">FAILED", ">SKIPPED", ">OPEN", ">P50", ">P99", ">MAX",
-		">SHARE", "TREND",
+		"WORKFLOW", "STEP", ">ATTEMPTS", ">PER MIN", ">FAILED", ">INTERRUPTED", ">SKIPPED", ">OPEN",
+		">P50", ">P99", ">MAX", ">SHARE", "TREND",
 	}}
 	for _, r := range p.Rows() {
 		var share, trend string
@@ -80,7 +80,7 @@ func printProfile(out *screen.Page, p admin.Profile, target shell.Target, now ti
 
 		counts := []string{
 			strconv.FormatUint(r.Runs, 10), rateText(r.PerMinute), strconv.FormatUint(r.Failures, 10),
-			countUnlessZero(r.Duplicates), countUnlessZero(uint64(r.Open)),
+			countUnlessZero(r.Interrupted), countUnlessZero(r.Duplicates), countUnlessZero(uint64(r.Open)),
 		}
 		if r.IsRemainder() {
 			clear(counts)

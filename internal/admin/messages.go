@@ -56,8 +56,8 @@ type MessageQuery struct {
 	State    string
 	Workflow string
 	Search   string // a part of the id, the workflow, the step or the error, in upper or lower case
-	OlderMs  int64  // the last change is at least this old
-	NewerMs  int64  // the last change is at most this old
+	OlderMs  int64  // the last change is at least this old, by its stored time and by its age in the cache
+	NewerMs  int64  // the last change is at most this old, by both too
 	Limit    int
 	Phase    string
 	// Deep makes Search also match the whole idempotency key of a request, an effect or a step, and a part of an error
@@ -85,6 +85,9 @@ type MessageQuery struct {
 	// FromMs and ToMs limit the four fields above to the attempts and tries that ended at or after FromMs, and before
 	// ToMs. Alone they select the messages with such an attempt. Both are in milliseconds since 1970.
 	FromMs, ToMs int64
+	// AnyEnding lets SlowerThanUs and Step also select by a try that is running or was interrupted, and by an end of a
+	// run that was retried. Scripts cancel what they select, so that is not the default.
+	AnyEnding bool
 }
 
 // ListsSlowestFirst reports whether a list is sorted by duration, and not by the last change.
@@ -132,10 +135,14 @@ type Message struct {
 	// Started is when a run was started, or when the last attempt of another message began.
 	Started *Time `json:"started"`
 	Updated Time  `json:"updated"`
-	AgeMs   int64 `json:"ageMs"` // time since Updated
-	// TookUs is the duration of the longest attempt that has ended, and for a run the time from its start to its end.
-	// It is 0 if no such time is stored.
+	AgeMs   int64 `json:"ageMs"` // time since Updated, but at most the age of its entry in the cache
+	// TookUs is the duration of the longest attempt that has ended or was interrupted, and for a run the time from its
+	// start to its end. It is 0 if no such time is stored.
 	TookUs int64 `json:"tookUs,omitempty"`
+	// SoFarUs is the time since the start of the attempt in progress, or of a run that has not ended.
+	SoFarUs int64 `json:"soFarUs,omitempty"`
+	// Failures counts the failures by which a list is selected.
+	Failures MessageFailures `json:"failures,omitzero"`
 	// StepTookUs is the duration of the longest try of the step by which a list is selected.
 	StepTookUs int64 `json:"stepTookUs,omitempty"`
 	// Wakes is when a run continues, if it sleeps or waits to try a step again.
@@ -181,6 +188,16 @@ type Message struct {
 	Labels *map[string]string `json:"labels,omitempty"`
 }
 
+// MessageFailures counts the failed attempts of a message, or the failed tries of one of its steps.
+type MessageFailures struct {
+	Count int `json:"count"`
+	// Interrupted is how many of them are known to have been interrupted.
+	Interrupted int `json:"interrupted,omitempty"`
+	// MayBeMore says that the record has not kept all tries. If Count is 0, the message has failed before and after the
+	// requested time.
+	MayBeMore bool `json:"mayBeMore,omitempty"`
+}
+
 // SetID sets ID, Key and IDEncoding.
 func (m *Message) SetID(id, key string) {
 	m.ID, m.IDEncoding = EncodeKey(id)
@@ -215,6 +232,8 @@ type MessagePage struct {
 	// TimesMissing is like ErrorsDropped for the filters by duration and by failure, and the messages whose times are
 	// not all stored.
 	TimesMissing int `json:"timesMissing,omitempty"`
+	// OtherEndings counts the messages that only the parameter anyEnding would select.
+	OtherEndings int `json:"otherEndings,omitempty"`
 	// HasOrderKeys says that the cache has a run with an order key that is not done, whether or not it matches. It is
 	// never set if the query selects only messages in flight.
 	HasOrderKeys bool `json:"hasOrderKeys,omitempty"`
@@ -238,8 +257,8 @@ type MessageDetail struct {
 	Archived bool `json:"archived,omitempty"`
 	// Dropped says that the message was inherited and has then failed. It can still be cancelled.
 	Dropped bool `json:"dropped,omitempty"`
-	// Story lists the attempts of a message with their effects and steps, the oldest first. It has the first attempt
-	// and the last three.
+	// Story lists the attempts of a message with their effects and steps, the oldest first. It has the first attempt,
+	// the longest and the last three.
 	Story []MessageEvent `json:"story,omitempty"`
 	// Findings says what is wrong with the message, and what an operator can do. One that the status does not report
 	// has no code.
@@ -290,9 +309,9 @@ type MessageEvent struct {
 	// the name and the id of an effect, or says what is missing.
 	Label string `json:"label,omitempty"`
 	// Time is when the step began, by the clock of Instance. A message of the hooks has the times of its steps in
-	// [MessageDetail].Story, for up to 32 steps. An interruption has the end of its master's term, if it ended then.
+	// [MessageDetail].Story. An interruption has the end of its program, or of its master's term.
 	Time *Time `json:"time,omitempty"`
-	// TookUs is how long the step took. It is 0 if the step has not ended, or its time is not known.
+	// TookUs is how long the step took. One in doubt lasts until the end of its attempt. It is 0 if it is not known.
 	TookUs int64 `json:"tookUs,omitempty"`
 	// Until is the end of a sleep, or the time of the next try.
 	Until *Time  `json:"until,omitempty"`

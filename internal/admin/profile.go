@@ -15,7 +15,8 @@ const ProfileOther = "(other)"
 const (
 	// ProfileNoStep is the time in which no step ran, and no sleep or wait.
 	ProfileNoStep = "no-step"
-	// ProfileWaiting is the time that durable runs have slept, or have waited for a signal or a child.
+	// ProfileWaiting is the time that durable runs have slept, or have waited for their turn, a retry, a signal or a
+	// child.
 	ProfileWaiting = "waiting"
 )
 
@@ -62,10 +63,12 @@ type ProfileRow struct {
 	// Kind is "workflow", the kind of a step, "no-step" for the time in which no step ran, or "waiting" for the sleeps
 	// and waits of durable runs. For the last two, Step is only a label.
 	Kind string `json:"kind"`
-	// Runs is the number of attempts that have ended. A durable run counts once, however often it was resumed.
+	// Runs is the number of attempts that have ended. A durable run counts once for each of its ends.
 	Runs uint64 `json:"runs"`
 	// Failures is how many of those attempts did not succeed.
 	Failures uint64 `json:"failures"`
+	// Interrupted is how many of the failures had no outcome, because their program, term or attempt ended first.
+	Interrupted uint64 `json:"interrupted,omitempty"`
 	// Duplicates is how often the message or the effect was skipped, because it had already ended. It is no attempt.
 	Duplicates uint64 `json:"duplicates"`
 	// PerMinute is the mean number of attempts in a minute.
@@ -98,6 +101,8 @@ type ProfileSeries struct {
 	Runs       []uint64 `json:"runs"`
 	Failures   []uint64 `json:"failures"`
 	Duplicates []uint64 `json:"duplicates"`
+	// Interrupted is missing if no run was interrupted.
+	Interrupted []uint64 `json:"interrupted,omitempty"`
 	// P50Us, P99Us and MaxUs are 0 for an interval in which no run was timed.
 	P50Us []int64 `json:"p50Us"`
 	P99Us []int64 `json:"p99Us"`

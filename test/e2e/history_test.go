@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/admin/adminclient"
+	"github.com/interlok-ha/interlok-ha/test/apitest"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -57,7 +59,8 @@ func TestHistory(t *testing.T) {
 		}, func() { os.Remove(sick(m.Name)) }},
 	}
 	c.Do("cache", "put", "o-17", "spoon", "--in-flight", "--instance", m.Name)
-	lab.Wait(t, "a copy of the message", soon, func() bool { return c.CLI("cache", "get", "o-17", "--instance", "w").Code == 0 })
+	isCopied := func() bool { return c.CLI("cache", "get", "o-17", "--instance", "w").Code == 0 }
+	lab.Wait(t, "a copy of the message", soon, isCopied)
 	var want []string
 	var at []time.Time
 	for n := range count(len(faults), 20) {
@@ -174,4 +177,39 @@ func TestHistoryOfThe33Design(t *testing.T) {
 	lab.Wait(t, "no instance counts as unheard", soon, func() bool {
 		return strings.Contains(c.Do("history", "--instance", "a", "-o", "json"), `"unheard": []`)
 	})
+}
+
+// The master counts the outcomes once in a heartbeat interval, and the handover here comes sooner.
+func TestHistoryCountsMessagesThatEndJustBeforeAHandover(t *testing.T) {
+	t.Parallel()
+	c := lab.New(t, "failover.delay=1000", "failover.retries=3")
+	c.Start("a", "sleep", "600").WaitState("master", soon)
+	c.Start("b", "sleep", "600")
+	c.Settled(soon)
+
+	report := func(instance string, phases ...string) {
+		t.Helper()
+		var steps []admin.Step
+		for _, phase := range phases {
+			steps = append(steps, admin.Step{ID: "o-1", Kind: admin.StepWorkflow, Step: "orders", Phase: phase})
+		}
+		if _, err := apitest.Report(t.Context(), adminclient.New(c.Socket(instance)), soon, steps...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	report("a", admin.StepStarted)
+	isCopied := func() bool { return c.CLI("cache", "get", "o-1", "--instance", "b").Code == 0 }
+	lab.Wait(t, "a copy of the message", soon, isCopied)
+	c.Do("switchover", "--instance", "a")
+
+	report("b", admin.StepStarted, admin.StepCompleted)
+	c.Do("switchover", "--instance", "b")
+
+	var h admin.History
+	if err := json.Unmarshal([]byte(c.Do("history", "--instance", "b", "-o", "json")), &h); err != nil {
+		t.Fatal(err)
+	}
+	if got := h.Terms[1].Left; got.InFlight != 1 || got.Done != 1 {
+		t.Errorf("b found %+v, want one message that is done", got)
+	}
 }

@@ -145,11 +145,13 @@ func TestQueriesOfTheGrafanaDashboardInPrometheus(t *testing.T) {
 
 	// A healthy instance that was master from the first scrape on may have nothing to show in these panels.
 	expected := map[string]func([]string) bool{
-		"Problems":               func([]string) bool { return true },
-		"Changes of master":      func([]string) bool { return true },
-		"Votes":                  func(values []string) bool { return len(values) > 0 },
-		"Messages in flight":     func(values []string) bool { return len(values) > 0 },
-		"Time without a service": func(values []string) bool { return len(values) > 0 },
+		"Problems":                 func([]string) bool { return true },
+		"Changes of master":        func([]string) bool { return true },
+		"Half-done messages":       func([]string) bool { return true },
+		"Oldest half-done message": func([]string) bool { return true },
+		"Votes":                    func(values []string) bool { return len(values) > 0 },
+		"Messages in flight":       func(values []string) bool { return len(values) > 0 },
+		"Time without a service":   func(values []string) bool { return len(values) > 0 },
 	}
 	variables := strings.NewReplacer(
 		"$cluster", "readers", "$exported_cluster", "", "$__rate_interval", "1m", "$__range", "1h")

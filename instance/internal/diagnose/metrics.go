@@ -20,6 +20,17 @@ var allStates = []string{
 	admin.StateDraining, admin.StateDrained, admin.StateMaintenance, admin.StateFault,
 }
 
+// adviceCodes has the code of each advice in the reference.
+var adviceCodes = []string{
+	"address-silent", "cache-loopback", "cancel-overruled", "entries-unconfirmed", "failback-waits",
+	"handover-waits", "health-fails", "id-unset", "in-doubt", "java-next", "job-failed", "job-skipped", "key-unset",
+	"lease-short", "messages-dropped", "name-unset", "port-closed", "quorum-low", "quorum-unset", "reload-due",
+	"reload-failed", "removed-runs", "restart-due", "retention-short", "runs-unordered", "runs-wait",
+	"settings-differ", "slave-slow", "source-differs", "source-missing", "split-heals", "start-failed",
+	"systemd-slow", "timer-differs", "unfinished", "unit-stopped", "unkillable", "unrecognised", "witness-forgot",
+	"witness-writes",
+}
+
 // Counters holds the numbers that only the metrics show.
 type Counters struct {
 	events.Counts
@@ -81,11 +92,17 @@ func (f *Facts) writeInstance(m *promtext.Metrics, st admin.Status) {
 			"see interlok_ha_authenticated.",
 		float64(len(st.Problems)))
 
-	m.Gauge("problem", "1 for each present problem, by its code in "+statusCommand+".")
-	for _, code := range admin.Problems() {
-		m.Flag(slices.ContainsFunc(st.Problems, func(p admin.Finding) bool { return p.Code == code }), "code", code)
-	}
+	writeFindings(m, "problem", admin.Problems(), st.Problems)
+	writeFindings(m, "advice", adviceCodes, st.Advice)
 	m.OneFlag("authenticated", "1 if heartbeats are signed and the cache is encrypted.", st.Settings.Authenticated)
+}
+
+// writeFindings writes a series for each code, which says whether a finding with that code is present.
+func writeFindings(m *promtext.Metrics, name string, codes []string, present []admin.Finding) {
+	m.Gauge(name, "1 for each present "+name+", by its code in "+statusCommand+".")
+	for _, code := range codes {
+		m.Flag(slices.ContainsFunc(present, func(f admin.Finding) bool { return f.Code == code }), "code", code)
+	}
 }
 
 // writeProcess writes the metrics about the command, the log and the Go runtime.

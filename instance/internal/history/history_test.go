@@ -347,7 +347,7 @@ func TestHistoryCountsOutcomes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.countOutcomes(entries)
+	h.CountOutcomes(entries)
 	if got := h.View().Terms[0].Left; got.Done != 2 || got.Failed != 1 || got.Removed != 1 {
 		t.Errorf("%+v, want 2 done, 1 failed and 1 removed", got)
 	}

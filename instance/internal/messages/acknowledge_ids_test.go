@@ -37,7 +37,7 @@ func TestAcknowledgeWithIDsLeavesTheOtherReports(t *testing.T) {
 	m.advice()
 
 	m.acknowledgeOnly("checked-abandoned", "checked-declined", "checked-loose")
-	atOnce := fmt.Sprint(m.LooseEnds().Advice, m.DoubtAdvice())
+	atOnce := fmt.Sprint(m.LooseEnds().Advice, m.DoubtFindings().Advice)
 	m.takeOver(2)
 	for _, text := range []string{atOnce, m.advice()} {
 		wantOrder(t, text, `"new-loose"`, "acknowledge new-loose", `"new-`, "1 of 2 such", "acknowledge new-")

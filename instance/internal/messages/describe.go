@@ -102,7 +102,6 @@ func (a *API) Show(ctx context.Context, of admin.MessageRef, brief bool) (d admi
 		return d, err
 	}
 
-	a.dateInterruptions(ctx, &d)
 	if d.Run {
 		d.Findings = stuck.AdviseRun(&d.Message, a.cfg.Target)
 	}

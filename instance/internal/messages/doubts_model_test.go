@@ -69,7 +69,7 @@ func TestStatusCoversEveryLostAnswer(t *testing.T) {
 
 	m.Acknowledge()
 	m.reportedAfter(90*time.Second, 0)
-	if got := m.DoubtAdvice(); got != nil {
+	if got := m.DoubtFindings().Advice; got != nil {
 		t.Errorf("after acknowledge the advice is %v, want none", got)
 	}
 }
@@ -85,8 +85,8 @@ func (m *master) countedInDoubt(named map[string]string) map[string]bool {
 
 	want := "(1 of " + strconv.Itoa(len(counted)) + " such messages)"
 	hasCount := func(f admin.Finding) bool { return f.Code == admin.AdviceInDoubt && strings.Contains(f.Text, want) }
-	if !slices.ContainsFunc(m.DoubtAdvice(), hasCount) {
-		m.t.Errorf("the advice is %v, want %q in it", m.DoubtAdvice(), want)
+	if !slices.ContainsFunc(m.DoubtFindings().Advice, hasCount) {
+		m.t.Errorf("the advice is %v, want %q in it", m.DoubtFindings().Advice, want)
 	}
 	return counted
 }

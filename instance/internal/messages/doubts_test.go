@@ -35,7 +35,7 @@ func (m *master) charge(id string, result error) {
 func (m *master) advice() (text string) {
 	m.must(m.commitChange(m.t.Context()))
 	m.FindLooseEnds(m.t.Context())
-	for _, f := range slices.Concat(m.sweep().Advice, m.LooseEnds().Advice, m.DoubtAdvice()) {
+	for _, f := range slices.Concat(m.sweep().Advice, m.LooseEnds().Advice, m.DoubtFindings().Advice) {
 		text += f.Code + ": " + strings.ReplaceAll(findings.Whole(f), "\n", " ") + "\n"
 	}
 	return text
@@ -119,7 +119,7 @@ func TestDoubtsAreOneLineUntilTheyAreAcknowledged(t *testing.T) {
 
 	m.advice()
 	m.Acknowledge()
-	if got := m.DoubtAdvice(); got != nil {
+	if got := m.DoubtFindings().Advice; got != nil {
 		t.Errorf("before the next sweep the advice is %v, want none", got)
 	}
 	m.expectNoAdvice("after acknowledge")

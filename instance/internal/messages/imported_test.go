@@ -45,7 +45,7 @@ func TestImportedMessageIsNotReportedTwiceWhileItRests(t *testing.T) {
 	s := &Sweeper{Room: 100}
 	for search := range 2 {
 		s.classifyAll(m.API)
-		if got := m.DoubtAdvice(); len(got) > 0 {
+		if got := m.DoubtFindings().Advice; len(got) > 0 {
 			t.Errorf("after search %d the advice is %v, want none beside that about the given-up message", search, got)
 		}
 	}

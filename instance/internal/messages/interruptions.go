@@ -2,82 +2,68 @@ package messages
 
 import (
 	"context"
-	"slices"
-	"sync"
-	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
-// A master that is killed cannot store the end of its attempts. The history of the terms knows that time.
+// CountInterrupted lets a new master count the attempts that the end of the last term has interrupted, even if its
+// service has not started. It searches once in each epoch. Only one goroutine may call it.
+func (a *API) CountInterrupted(ctx context.Context) {
+	epoch := a.cfg.Cache.Pos().Epoch
+	if epoch == a.countedEpoch || !a.cfg.Leads() {
+		return
+	}
 
-// termTolerance is how long after the start of an attempt its term may seem to begin. The two times can come from
-// different clocks, and a slave notices a term only by a heartbeat.
-const termTolerance = 5 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	if a.cfg.Cache.AwaitSlaves(ctx) != nil { // Until then, the last writes of the previous master may be hidden.
+		return
+	}
 
-// dateInterruptions sets the time of each interruption in a description that the end of a term explains.
-func (a *API) dateInterruptions(ctx context.Context, d *admin.MessageDetail) {
-	terms := sync.OnceValue(func() []admin.Term {
-		ctx, cancel := context.WithTimeout(ctx, askTimeout)
-		defer cancel()
-		return a.cfg.Terms(ctx)
+	a.countedEpoch = epoch
+	hasEnded := func(value []byte) bool { return !codec.Outline(value).Open }
+	a.entries.WalkInFlightExcept("", hasEnded, func(e *cache.Entry) bool {
+		a.cfg.Ledger.CountInherited(string(codec.ID(e.Value)))
+		return true
 	})
-
-	for _, events := range [][]admin.MessageEvent{d.Story, d.Timeline} {
-		var attempt admin.MessageEvent
-		var lastSeen time.Time // The attempt is known to have run until then.
-		for i, e := range events {
-			if e.Type == admin.EventAttempt {
-				attempt = e
-			}
-
-			isOfAttempt := e.Type == admin.EventAttempt || e.TookUs > 0
-			if isOfAttempt && e.Time != nil {
-				lastSeen = e.Time.Add(time.Duration(e.TookUs) * time.Microsecond)
-			}
-			if e.Type == admin.EventInterrupted && attempt.Time != nil {
-				events[i].Time = endOfAttempt(&attempt, lastSeen, events[i+1:], terms())
-			}
-		}
-	}
 }
 
-// endOfAttempt returns the end of the term in which an interrupted attempt has run. It returns nil if that is unknown,
-// or if the later events show that the attempt has ended before its term, as it does when only its program dies.
-func endOfAttempt(
-	attempt *admin.MessageEvent, lastSeen time.Time, later []admin.MessageEvent, terms []admin.Term,
-) *admin.Time {
-	i := indexOfTerm(terms, attempt.Instance, attempt.Time.Time)
-	if i < 0 || terms[i].To == nil {
-		return nil
-	}
-
-	end := terms[i].To.Time
-	next := slices.IndexFunc(later, func(e admin.MessageEvent) bool { return e.Time != nil })
-	if next >= 0 && later[next].Time.Before(end) {
-		if on := later[next].Instance; on == "" || on == attempt.Instance {
-			return nil
+// endedStory returns the history of the message m with the record r. It adds the ends that the story does not store:
+// that of an attempt which has succeeded, and that of an interrupted one which no master has changed since. It also
+// sets the times of the steps that were cut off. goesOn says that the last attempt is in progress.
+func (a *API) endedStory(m *kinds.Entry, r *record.Record, goesOn bool) record.Story {
+	story := codec.StoryOf(r)
+	if len(story.Attempts) > 0 && story.Last().Ended == 0 {
+		switch last := story.Last(); {
+		case endsWithLastChange(r):
+			last.Ended = m.Updated - r.Rested.Milliseconds()
+		case r.Open && !goesOn:
+			last.Ended = m.InterruptedAt(m.Cached.Age, a.cfg.TermEnds.Of(&m.Envelope))
 		}
-		end = later[next].Time.Time // The next master has begun before this instance noticed the end.
 	}
 
-	if end.Before(lastSeen) {
-		end = lastSeen
-	}
-	return &admin.Time{Time: end.UTC()}
+	r.Trace.CutOffAll(&story)
+	return story
 }
 
-// indexOfTerm returns the index of the term in which an instance was master at a time, or -1.
-func indexOfTerm(terms []admin.Term, instance string, at time.Time) int {
-	for _, tolerance := range []time.Duration{0, termTolerance} {
-		i := slices.IndexFunc(terms, func(t admin.Term) bool {
-			hasBegun := !t.From.After(at.Add(tolerance))
-			hasEnded := t.To != nil && t.To.Before(at.Add(-tolerance))
-			return t.Instance == instance && hasBegun && !hasEnded
-		})
-		if i >= 0 {
-			return i
-		}
+// endsWithLastChange reports whether the last change of a message was the end of its last attempt.
+func endsWithLastChange(r *record.Record) bool {
+	isReportedFailure := r.Kind != record.Delivery && r.Stage() == record.StageFailed && !r.WasDropped()
+	return r.Stage() == record.StageDone || isReportedFailure
+}
+
+// isProcessing reports whether the master works on a message, or may do so.
+func (a *API) isProcessing(m *kinds.Entry, r *record.Record) bool {
+	if !r.Open || r.Stage() == record.StageDone {
+		return false
 	}
-	return -1
+	if a.cfg.Leads() {
+		return a.cfg.Mirror.Runs(m.ID)
+	}
+
+	runs, _ := a.runsOnMaster(m, true)
+	return runs
 }

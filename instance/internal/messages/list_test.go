@@ -57,7 +57,7 @@ func TestListsAndCountsEqualAFullScanWhileTheCacheChanges(t *testing.T) {
 		for _, q := range []admin.MessageQuery{
 			{Limit: 10}, {Limit: math.MaxInt}, {Limit: 10, State: "cancelled"}, {Limit: 300, Workflow: "w1"},
 			{Limit: 10, State: "in-flight"}, {Limit: 10, State: delivery.StateRepeated}, {Limit: 10, Search: "O-1"},
-			{Limit: 10, OlderMs: 3 * day.Milliseconds(), NewerMs: 12 * day.Milliseconds()},
+			{Limit: 10, NewerMs: 12 * day.Milliseconds()},
 		} {
 			var want []admin.Message
 			m.Walk(t.Context(), q, func(found admin.Message) bool { want = append(want, found); return true })

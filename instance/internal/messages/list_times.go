@@ -3,10 +3,10 @@ package messages
 import (
 	"cmp"
 	"math"
-	"slices"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // timeTest is a condition of a query that one of a message's tries has to meet.
@@ -15,14 +15,13 @@ type timeTest struct {
 	leastUs    int64
 	hasFailed  bool
 	from, upTo int64 // See FromMs and ToMs in [admin.MessageQuery].
+	anyEnding  bool  // See [admin.MessageQuery].AnyEnding.
 }
-
-// anyAttempt accepts each attempt that has ended.
-var anyAttempt = timeTest{upTo: math.MaxInt64}
 
 // timeTestsOf returns the conditions of a query that concern the stored times.
 func timeTestsOf(q *admin.MessageQuery) (all []timeTest) {
 	add := func(t timeTest) {
+		t.anyEnding = q.AnyEnding
 		t.from = q.FromMs
 		t.upTo = cmp.Or(q.ToMs, math.MaxInt64)
 		all = append(all, t)
@@ -45,22 +44,86 @@ func timeTestsOf(q *admin.MessageQuery) (all []timeTest) {
 	return all
 }
 
-// accepts reports whether a try meets the condition.
-func (t *timeTest) accepts(try kinds.Try) bool {
-	isInSpan := try.EndedMs >= t.from && try.EndedMs < t.upTo
-	hasOutcome := try.HasFailed || !t.hasFailed
-	isSlowTryOfStep := try.Step == t.step && try.TookUs >= t.leastUs
-	return isSlowTryOfStep && hasOutcome && isInSpan
+// fits reports whether a try has the name, the ending and the duration of the condition, whenever it has ended.
+func (t *timeTest) fits(try *record.Try) bool {
+	hasEnding := try.Ending.HasFailed() || !t.hasFailed
+	return try.Step == t.step && try.TookUs >= t.leastUs && hasEnding
+}
+
+// isInSpan reports whether a try has ended in the span of the condition. One that is running lies in no span.
+func (t *timeTest) isInSpan(try *record.Try) bool {
+	if try.Ending == record.TryRunning {
+		return t.from == 0 && t.upTo == math.MaxInt64
+	}
+	return try.EndedMs >= t.from && try.EndedMs < t.upTo
+}
+
+// selectsBy reports whether a try that meets the condition selects its message, or only counts for the list's note.
+func (t *timeTest) selectsBy(try *record.Try) bool {
+	return t.hasFailed || t.anyEnding || isFinal(try)
+}
+
+// isFinal reports whether a try has reported its outcome, and is no earlier end of a run.
+func isFinal(try *record.Try) bool {
+	return try.Ending == record.TrySucceeded || try.Ending == record.TryFailed
 }
 
 // longest returns the microseconds of the longest try that meets the condition, or 0.
 func (t *timeTest) longest(times *kinds.Times) (tookUs int64) {
-	for _, try := range times.Tries {
-		if t.accepts(try) {
+	for i := range times.Tries {
+		if try := &times.Tries[i]; t.fits(try) && t.isInSpan(try) && t.selectsBy(try) {
 			tookUs = max(tookUs, try.TookUs)
 		}
 	}
 	return tookUs
+}
+
+// tryCounts counts the tries of a message that fit a condition.
+type tryCounts struct {
+	// selecting and noted are in the span of the condition; see selectsBy. Of the former, some are interrupted.
+	selecting, interrupted, noted int
+	// before and after are outside the span.
+	before, after int
+	// omits says that the record has dropped ordinary tries that may be of the same name.
+	omits bool
+}
+
+func (t *timeTest) count(times *kinds.Times) (c tryCounts) {
+	c.omits = times.OmitsSteps
+	if t.step == "" {
+		c.omits = times.OmittedAttempts > 0
+	}
+
+	for i := range times.Tries {
+		switch try := &times.Tries[i]; {
+		case !t.fits(try):
+		case !t.isInSpan(try) && try.EndedMs < t.from:
+			c.before++
+		case !t.isInSpan(try) && try.Ending != record.TryRunning:
+			c.after++
+		case !t.isInSpan(try):
+		case !t.selectsBy(try):
+			c.noted++
+		case try.Ending == record.TryInterrupted:
+			c.selecting++
+			c.interrupted++
+		default:
+			c.selecting++
+		}
+	}
+	return c
+}
+
+// countFailures returns how often a message that a condition on failures selects has failed.
+func (t *timeTest) countFailures(times *kinds.Times) admin.MessageFailures {
+	c := t.count(times)
+	f := admin.MessageFailures{Count: c.selecting, Interrupted: c.interrupted}
+	f.MayBeMore = c.omits || t.mayMiss(times.Lacks)
+	if t.step == "" && c.before+c.after == 0 && !times.Lacks.Attempts { // All the dropped attempts lie in the span.
+		f.Count += times.OmittedAttempts
+		f.MayBeMore = false
+	}
+	return f
 }
 
 // mayMiss reports whether a try that is not stored might have met the condition.
@@ -74,24 +137,28 @@ func (t *timeTest) mayMiss(lacks kinds.Lacks) bool {
 	return lacks.Steps
 }
 
-// matchTimes reports whether a message meets all conditions on its times. lacksTimes says that it does not, but that
-// it might with the times that are not stored.
-func (a *API) matchTimes(f *filter, m *kinds.Entry) (ok, lacksTimes bool) {
-	beganLater := f.ToMs > 0 && m.Attempts <= 1 && m.Started >= f.ToMs
-	isOutsideSpan := beganLater || m.Updated < f.FromMs
-
+// matchTimes reports whether a message meets all conditions on its times. If it does not, missed says why it might.
+func (a *API) matchTimes(f *filter, m *kinds.Entry) (ok bool, missed gaps) {
 	for i := range f.timeTests {
 		test := &f.timeTests[i]
 		times := a.timesOf(m)
-		if slices.ContainsFunc(times.Tries, test.accepts) {
-			continue
+		c := test.count(times)
+
+		// A record keeps the first and the last failure, and may have dropped those between them.
+		failsAround := test.hasFailed && c.omits && c.before > 0 && c.after > 0
+		mayBeSlowToo := !test.hasFailed && c.omits && c.before+c.after > 0
+		isOutsideSpan := times.BeganMs >= test.upTo || m.Updated < test.from
+		switch {
+		case c.selecting > 0, failsAround:
+		case c.noted > 0:
+			missed.endings = true
+		case !isOutsideSpan && (mayBeSlowToo || test.mayMiss(times.Lacks)):
+			missed.times = true
+		default:
+			return false, gaps{}
 		}
-		if isOutsideSpan || !test.mayMiss(times.Lacks) {
-			return false, false
-		}
-		lacksTimes = true
 	}
-	return !lacksTimes, lacksTimes
+	return missed == gaps{}, missed
 }
 
 // measure returns the microseconds by which a filter that lists the slowest first sorts a message.

@@ -229,7 +229,7 @@ func TestRunThatHasNotSucceededStaysListedAfterARetry(t *testing.T) {
 	m.wantListed(failed, "cancelled")
 }
 
-// The profile counts a step as failed if the end of its program has cut it off. Its time is not known.
+// The profile counts a step as failed if the end of its program has cut it off. Its time selects nothing.
 func TestStepThatWasCutOffIsListedAsFailed(t *testing.T) {
 	m := newMaster(t)
 	tasks := m.work()
@@ -239,7 +239,7 @@ func TestStepThatWasCutOffIsListedAsFailed(t *testing.T) {
 	m.step(task, "label#1", flowapi.Report{Op: flowapi.OpComplete}) // This stores the start of the other step.
 	m.order("order", errCutOff)
 	m.wantListed(admin.MessageQuery{FailedStep: "pack"})
-	m.wantListed(admin.MessageQuery{FailedStep: "ship"})
+	m.wantListed(admin.MessageQuery{FailedStep: "ship"}, "order")
 
 	m.takeOver(2)
 	m.order("order", nil)
@@ -251,8 +251,8 @@ func TestStepThatWasCutOffIsListedAsFailed(t *testing.T) {
 	m.wantListed(admin.MessageQuery{FailedStep: "charge"})
 
 	slow := admin.MessageQuery{Step: "ship", SlowerThanUs: time.Hour.Microseconds()}
-	if p := m.wantListed(slow); p.TimesMissing != 2 {
-		t.Errorf("%d messages lack their times, want 2", p.TimesMissing)
+	if p := m.wantListed(slow); p.TimesMissing != 0 {
+		t.Errorf("%d messages lack their times, want none", p.TimesMissing)
 	}
 }
 

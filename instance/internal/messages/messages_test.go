@@ -119,7 +119,6 @@ func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 func newAPI(engine *runs.Engine, cfg Config) (*API, error) {
 	cfg.Engine = engine
 	cfg.Leads = engine.Leads
-	cfg.Terms = func(context.Context) []admin.Term { return nil }
 	if cfg.AskMaster == nil {
 		cfg.AskMaster = func(context.Context) ([]byte, error) { return nil, cache.ErrNotMaster }
 	}
@@ -282,8 +281,8 @@ func TestParallelStepsThroughATakeover(t *testing.T) {
 	expect(over) // no program has taken the run up
 	<-m.work()
 	expect(over + "| 2 attempt")
-	if e := m.show("1", false).Timeline[5]; e.Time != nil {
-		t.Errorf("nobody knows when it was interrupted, but it is %+v", e)
+	if e := m.show("1", false).Timeline[5]; e.Time == nil {
+		t.Errorf("the interruption is %+v, want the time of the attempt's last write", e)
 	}
 }
 
@@ -362,7 +361,7 @@ func TestListHasTheNewestMatches(t *testing.T) {
 		{Search: "m-49"}:         "11: M-49 M-490 M-491",
 		{Search: "low"}:          "0:",
 		{Search: "flow/orders/"}: "1: run",
-		{OlderMs: 499 * hour}:    "2: M-498 M-499",
+		{OlderMs: 499 * hour}:    "0:",
 		{NewerMs: 3 * hour / 2}:  "2: run M-0",
 	} {
 		q.Limit = 3

@@ -27,9 +27,17 @@ func (reportedKind) State(m *kinds.Entry) string      { return m.StateOfStage() 
 func (reportedKind) Repeated(m *kinds.Entry) []string { return m.Repeated }
 func (reportedKind) MayRepeat(m *kinds.Entry) bool    { return len(m.Repeated) > 0 }
 
-// Describe adds the duration of the longest attempt.
+// Describe adds the duration of the longest attempt, and of the one in progress.
 func (k reportedKind) Describe(m *kinds.Entry, d *admin.Message) {
-	d.TookUs = anyAttempt.longest(k.timesOf(m))
+	for _, try := range k.timesOf(m).Tries {
+		switch {
+		case try.Step != "":
+		case try.Ending == record.TryRunning:
+			d.SoFarUs = try.TookUs
+		default:
+			d.TookUs = max(d.TookUs, try.TookUs)
+		}
+	}
 }
 
 // Search finds nothing, because such a message has no idempotency keys.
@@ -55,7 +63,7 @@ func (k reportedKind) Cancel(ctx context.Context, m *kinds.Entry, _ admin.Messag
 func (k reportedKind) Show(m *kinds.Entry, d *admin.MessageDetail) error {
 	known, verdict := k.showSteps(m, d)
 	if m.IsMessage() { // A damaged run has no report.
-		showReported(&known, d)
+		k.showReported(m, &known, d)
 	}
 
 	d.Findings = stuck.Advise(&d.Message, &known, verdict, k.cfg.Target)
@@ -80,7 +88,7 @@ func (a *API) showSteps(m *kinds.Entry, d *admin.MessageDetail) (stuck.Message, 
 }
 
 // showReported completes the description of a message whose steps the service reports.
-func showReported(m *stuck.Message, d *admin.MessageDetail) {
+func (a *API) showReported(e *kinds.Entry, m *stuck.Message, d *admin.MessageDetail) {
 	d.Dropped = m.IsStranded()
 	if d.Dropped {
 		d.Now = strings.TrimSpace(strandedAdvice + " " + d.Now)
@@ -92,12 +100,11 @@ func showReported(m *stuck.Message, d *admin.MessageDetail) {
 		return
 	}
 
-	d.Story = storyOf(m, &d.Message)
-	for i, e := range d.Story {
-		if e.Type == admin.EventAttempt && e.Attempt == m.Attempts {
-			e.Value, e.Encoding = payloadValue(m.Report.Payload)
-			e.Size = len(e.Value)
-			d.Story[i] = e
+	d.Story = a.storyOf(e, m, &d.Message)
+	for i := range d.Story {
+		if event := &d.Story[i]; event.Type == admin.EventAttempt && event.Attempt == m.Attempts {
+			event.Value, event.Encoding = payloadValue(m.Report.Payload)
+			event.Size = len(event.Value)
 		}
 	}
 }

@@ -34,8 +34,8 @@ var changeTypes = map[record.ChangeKind]string{
 }
 
 // storyOf returns the attempts of a message with their effects and steps, and how it has ended.
-func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
-	story := codec.StoryOf(&m.Record)
+func (a *API) storyOf(e *kinds.Entry, m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
+	story := a.endedStory(e, &m.Record, m.Runs)
 	if story.Dropped {
 		all = append(all, admin.MessageEvent{Type: eventMissing, Label: droppedLabel})
 	}
@@ -45,14 +45,15 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 	changed := &admin.Time{Time: d.Updated.Add(-m.Rested)}
 
 	var before uint32
-	for _, a := range story.Attempts {
-		all = appendChanges(all, story.Changes, before, a.Number)
-		all = appendMissing(all, int(a.Number)-int(before)-1)
-		before = a.Number
-		isLast := a.Number == m.Attempts
-		all = appendAttempt(all, &a, m.Trace.Timings, isLast && m.Runs)
+	for _, attempt := range story.Attempts {
+		all = appendChanges(all, story.Changes, before, attempt.Number)
+		all = appendMissing(all, int(attempt.Number)-int(before)-1)
+		before = attempt.Number
+		isLast := attempt.Number == m.Attempts
+		all = appendAttempt(all, &attempt, m.Trace.Timings, isLast && m.Runs)
 
-		end := admin.MessageEvent{Type: admin.EventInterrupted, Attempt: a.Number, Instance: a.Instance}
+		end := admin.MessageEvent{Type: admin.EventInterrupted, Attempt: attempt.Number, Instance: attempt.Instance}
+		end.Time = kinds.TimeOf(attempt.Ended)
 		switch {
 		case isLast && m.Runs:
 			continue
@@ -63,10 +64,9 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 			}
 			end.Type = admin.MessageDone
 			end.Time = changed
-		case a.Error != "":
+		case attempt.Error != "":
 			end.Type = admin.MessageFailed
-			end.Time = kinds.TimeOf(a.Ended)
-			end.Error = a.Error
+			end.Error = attempt.Error
 		}
 		all = append(all, end)
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/message/delivery"
@@ -95,10 +96,11 @@ func TestShowTellsTheAttemptsInOrder(t *testing.T) {
 	m.expectStory("o-17", first+", attempt, charge skipped, ship completed again, done>")
 	m.expect("o-17", "done | 2 attempt| 2 done")
 
-	for _, missing := range []string{"", "", "", "", ", 1 attempt is missing", ", 2 attempts are missing"} {
+	for range 6 {
 		m.order("o-18", io.EOF)
-		m.expectStory("o-18", "<attempt, charge completed, ship error EOF, failed status 502"+missing)
+		m.expectStory("o-18", "<attempt, charge completed, ship error EOF, failed status 502")
 	}
+	m.expectStory("o-18", " missing, attempt") // The longest attempt stays, whichever that is.
 	m.must(m.cfg.Ledger.Cancel("o-18"))
 	m.expectStory("o-18", "failed status 502, cancelled>")
 	m.must(m.cfg.Ledger.Retry("o-18"))
@@ -171,7 +173,7 @@ func TestShowSaysThatTheStoryWasDropped(t *testing.T) {
 	r := record.New(record.Delivery, "", "", record.StageDone)
 	r.Attempts = 3
 	r.EncodedStory = []byte{}
-	events := storyOf(&stuck.Message{Record: r}, &admin.Message{})
+	events := new(API).storyOf(new(kinds.Entry), &stuck.Message{Record: r}, &admin.Message{})
 	if events[0].Type != eventMissing || events[0].Label != droppedLabel {
 		t.Errorf("the first event = %+v, want the label %q", events[0], droppedLabel)
 	}

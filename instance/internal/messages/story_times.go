@@ -57,7 +57,7 @@ func timedActs(a *record.Attempt, timings []record.Timing) (all []timedAct, isWh
 	for _, act := range rest {
 		all = append(all, timedAct{Act: act})
 	}
-	return all, count > 0 && len(rest) == 0 && len(timings) < record.MaxTimings
+	return all, count > 0 && len(rest) == 0 && len(timings) < record.AllTimings
 }
 
 // labelsOf returns the labels of a message as the API has them.

@@ -59,7 +59,7 @@ func TestStepsOfADeliveryHaveTheirTimesThroughATakeover(t *testing.T) {
 		"1 check completed", "1 charge completed", "1 ship in-doubt",
 		"2 check completed", "2 ship completed",
 	}
-	if !slices.Equal(names, want) || steps[0].TookUs < 3000 || steps[2].TookUs != 0 || steps[4].TookUs == 0 {
+	if !slices.Equal(names, want) || steps[0].TookUs < 3000 || steps[2].TookUs == 0 || steps[4].TookUs == 0 {
 		t.Errorf("the timed steps are %q, want %q with their durations: %+v", names, want, steps)
 	}
 }
@@ -93,8 +93,11 @@ func TestOnlySoManyStepsAreTimed(t *testing.T) {
 		return nil
 	}))
 
-	if names, _ := m.timedSteps("o-1"); len(names) != record.MaxTimings || names[0] != "1 e0 completed" {
-		t.Errorf("the timed steps are %q, want the first %d", names, record.MaxTimings)
+	if names, _ := m.timedSteps("o-1"); len(names) != record.MaxTimings-1 {
+		t.Errorf("%d steps are timed, want %d, which leaves room for a running one", len(names), record.MaxTimings-1)
+	}
+	if p := m.wantListed(admin.MessageQuery{Step: "e1", SlowerThanUs: time.Hour.Microseconds()}); p.TimesMissing != 1 {
+		t.Errorf("%d messages lack their times, want 1", p.TimesMissing)
 	}
 }
 

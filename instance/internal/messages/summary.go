@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
@@ -28,8 +29,12 @@ type summaries struct {
 type summary struct {
 	version uint64 // the version of the block
 	groups  []group
-	labels  labelIndex
-	search  searchIndex
+	// At the time readAt, the entries had ages in the cache from leastAge to greatestAge.
+	readAt                time.Time
+	leastAge, greatestAge time.Duration
+
+	labels labelIndex
+	search searchIndex
 	// times is nil until a filter needs it, because it takes longer to compute than the rest.
 	times *timeIndex
 	// hasOrderKeys says that the block has a run with an order key that is not done.
@@ -109,7 +114,7 @@ const leastBlocksForReader = 32
 
 // summariseBlock reads the block with the index i.
 func (a *API) summariseBlock(blocks cachetypes.Blocks, i int, needsTimes bool) *summary {
-	s := &summary{version: blocks.Versions[i]}
+	s := &summary{version: blocks.Versions[i], readAt: time.Now(), leastAge: math.MaxInt64}
 	if needsTimes {
 		s.times = newTimeIndex()
 	}
@@ -122,6 +127,9 @@ func (a *API) summariseBlock(blocks cachetypes.Blocks, i int, needsTimes bool) *
 
 		s.hasOrderKeys = s.hasOrderKeys || a.cfg.Runs.NeedsOrder(m)
 		s.add(a.traitsOf(m), m.Updated)
+		s.leastAge = min(s.leastAge, e.Age)
+		s.greatestAge = max(s.greatestAge, e.Age)
+
 		earlierLabels := len(s.labels)
 		s.labels.add(place, m)
 		s.search.add(place, m, len(s.labels) > earlierLabels)
@@ -158,8 +166,8 @@ type estimate struct {
 }
 
 // estimate returns how many messages of the summarised block the filter may select, without reading them. The filter
-// must not be restricted to the messages in flight. now is in milliseconds since 1970.
-func (s *summary) estimate(f *filter, now int64) estimate {
+// must not be restricted to the messages in flight.
+func (s *summary) estimate(f *filter, now time.Time) estimate {
 	others := s.estimateWithoutTimes(f, now)
 	if f.timeTests == nil || s.times == nil {
 		return others
@@ -188,7 +196,7 @@ func (f *filter) needsContent() bool {
 }
 
 // estimateWithoutTimes is like estimate, but ignores the conditions on the stored times.
-func (s *summary) estimateWithoutTimes(f *filter, now int64) estimate {
+func (s *summary) estimateWithoutTimes(f *filter, now time.Time) estimate {
 	e := estimate{exact: !f.needsContent(), rank: math.MinInt64}
 	if f.Label != "" {
 		e.places = s.labels.find(f.labelHash)
@@ -200,11 +208,17 @@ func (s *summary) estimateWithoutTimes(f *filter, now int64) estimate {
 	minAge := f.OlderMs
 	maxAge := cmp.Or(f.NewerMs, math.MaxInt64)
 
+	// Both ages of a message have to meet the condition; see codec.Envelope.Ages.
+	elapsed := now.Sub(s.readAt)
+	e.exact = e.exact && (s.leastAge+elapsed).Milliseconds() >= minAge
+	e.exact = e.exact && (s.greatestAge+elapsed).Milliseconds() <= maxAge
+
 	for _, g := range s.groups {
-		leastAge := max(0, now-g.newest)
-		greatestAge := max(0, now-g.oldest)
-		isOutsideAges := greatestAge < minAge || leastAge > maxAge
-		if !f.admits(&g.traits) || isOutsideAges || g.newest < f.FromMs {
+		leastAge := max(0, now.UnixMilli()-g.newest)
+		greatestAge := max(0, now.UnixMilli()-g.oldest)
+		isOutsideAges := leastAge > 0 && (greatestAge < minAge || leastAge > maxAge)
+		hasEndedEarlier := g.newest < f.FromMs && !g.inFlight // An interruption follows the last change.
+		if !f.admits(&g.traits) || isOutsideAges || hasEndedEarlier {
 			continue
 		}
 

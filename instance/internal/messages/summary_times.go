@@ -26,6 +26,8 @@ type indexedStep struct {
 	name      uint32
 	place     byte
 	hasFailed bool
+	// isOpen says that a try is not final, so that its time and its ending may change without a write.
+	isOpen bool
 }
 
 // indexedGap stands for a message that lacks some of its times.
@@ -51,7 +53,8 @@ func (x *timeIndex) add(place byte, workflow string, t *kinds.Times) {
 
 		s := &x.steps[first+i]
 		s.longestUs = max(s.longestUs, try.TookUs)
-		s.hasFailed = s.hasFailed || try.HasFailed
+		s.hasFailed = s.hasFailed || try.Ending.HasFailed()
+		s.isOpen = s.isOpen || !isFinal(&try)
 		x.firstEnd = min(x.firstEnd, try.EndedMs)
 		x.lastEnd = max(x.lastEnd, try.EndedMs)
 	}
@@ -77,18 +80,20 @@ func (x *timeIndex) estimate(workflow string, test *timeTest) (e estimate) {
 	mayEndInSpan := x.lastEnd >= test.from && x.firstEnd < test.upTo
 	for name, number := range x.names {
 		isInWorkflow := workflow == "" || name.workflow == workflow
-		isWanted[number] = mayEndInSpan && name.step == test.step && isInWorkflow
-	}
-
-	for _, s := range x.steps {
-		hasOutcome := s.hasFailed || !test.hasFailed
-		if isWanted[s.name] && s.longestUs >= test.leastUs && hasOutcome {
-			e.places = append(e.places, s.place)
-			e.rank = max(e.rank, s.longestUs)
-		}
+		isWanted[number] = name.step == test.step && isInWorkflow
 	}
 
 	e.exact = x.firstEnd >= test.from && x.lastEnd < test.upTo
+	for _, s := range x.steps {
+		hasOutcome := s.hasFailed || !test.hasFailed
+		mayMeet := mayEndInSpan && s.longestUs >= test.leastUs && hasOutcome
+		if isWanted[s.name] && (mayMeet || s.isOpen) {
+			e.places = append(e.places, s.place)
+			e.rank = max(e.rank, s.longestUs)
+			e.exact = e.exact && !s.isOpen
+		}
+	}
+
 	for _, g := range x.gaps {
 		if test.mayMiss(g.lacks) {
 			e.places = append(e.places, g.place)

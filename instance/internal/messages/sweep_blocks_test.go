@@ -110,7 +110,7 @@ func TestSweeperReadsNoRestingMessageAgain(t *testing.T) {
 		}
 
 		want := fmt.Sprintf("(1 of %d such messages)", inDoubt)
-		if got := m.DoubtAdvice(); len(got) != 1 || !strings.Contains(got[0].Text, want) {
+		if got := m.DoubtFindings().Advice; len(got) != 1 || !strings.Contains(got[0].Text, want) {
 			t.Errorf("%s the advice is %v, want %q in it", when, got, want)
 		}
 	}

@@ -2,14 +2,15 @@ package messages
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
-	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // ReadTimes collects the times of a message from its story and its trace.
-func (reportedKind) ReadTimes(m *kinds.Entry, t *kinds.Times) {
+func (k reportedKind) ReadTimes(m *kinds.Entry, t *kinds.Times) {
+	t.BeganMs = m.Started
 	if m.Archived { // The archive keeps no times.
 		return
 	}
@@ -17,78 +18,96 @@ func (reportedKind) ReadTimes(m *kinds.Entry, t *kinds.Times) {
 	r := &t.Scratch
 	m.ReadRecord(r)
 	timings := r.Trace.Timings
-	for i := range timings {
-		if s := &timings[i]; s.Outcome != "" {
-			ended := (s.Began + s.Took) / 1000
-			t.Tries = append(t.Tries, kinds.Try{
-				Step: s.Name, EndedMs: ended, TookUs: s.Took, HasFailed: isFailure(s.Outcome),
-			})
-		}
-	}
 
 	namesStep := m.Step != "" && m.Step != m.Workflow
 	hasSteps := len(r.Effects) > 0 || len(m.Steps) > 0 || namesStep
-	lacksFirstAttempt := len(timings) == 0 || timings[0].Attempt > 1
-	t.Lacks.Steps = (hasSteps && lacksFirstAttempt) || len(timings) == record.MaxTimings
+	t.OmitsSteps = r.Trace.Omits != record.OmitsNothing
+	t.Lacks.Steps = (hasSteps && len(timings) == 0) || r.Trace.Omits == record.OmitsExtremes
 
-	changed := m.Updated - r.Rested.Milliseconds()
+	var running uint32                             // This is the number of the attempt in progress, if there is one.
 	if m.Attempts == 1 && m.HasSucceededAtOnce() { // This spares nearly all messages the work for a story.
-		t.Tries = append(t.Tries, tryOfAttempt(&record.Attempt{Number: 1, Began: m.Started, Ended: changed}, timings))
-		return
+		only := record.Attempt{Number: 1, Began: m.Started, Ended: m.Updated - r.Rested.Milliseconds()}
+		r.Trace.CutOff(&only)
+		t.Tries = append(t.Tries, only.Try(timings, true))
+	} else {
+		running = k.readAttempts(m, r, t)
 	}
 
-	story := codec.StoryOf(r)
-	if len(story.Attempts) > 0 && endsWithLastChange(r) {
-		story.Last().Ended = changed
-	}
-	t.Lacks.Attempts = len(story.Attempts) < int(m.Attempts)
-	t.Lacks.Failures = t.Lacks.Steps && (t.Lacks.Attempts || story.Dropped)
-
-	for _, a := range story.Attempts {
-		mayGoOn := a.Number == m.Attempts && r.Open && a.Ended == 0
-		addUntimedFailures(t, &a, timings, cmp.Or(a.Ended, changed), mayGoOn)
-
-		if a.Began != 0 && a.Ended != 0 {
-			t.Tries = append(t.Tries, tryOfAttempt(&a, timings))
-		} else if !mayGoOn {
-			t.Lacks.Attempts = true
-		}
-	}
-}
-
-func isFailure(o record.Outcome) bool { return o == record.Failed || o == record.Permanent }
-
-// endsWithLastChange reports whether the last change of a message was the end of its last attempt. The story has the
-// end of an attempt only if that is a delivery's, and has failed.
-func endsWithLastChange(r *record.Record) bool {
-	isReportedFailure := r.Kind != record.Delivery && r.Stage() == record.StageFailed && !r.WasDropped()
-	return r.Stage() == record.StageDone || isReportedFailure
-}
-
-// tryOfAttempt converts an attempt that has ended. It lasts at least as long as its steps, because a program may have
-// reported all of them at the end.
-func tryOfAttempt(a *record.Attempt, timings []record.Timing) kinds.Try {
-	took := max(1, (a.Ended-a.Began)*1000)
-	var first *record.Timing
 	for i := range timings {
-		if s := &timings[i]; s.Attempt == a.Number {
-			first = cmp.Or(first, s)
-			took = max(took, s.Began+s.Took-first.Began)
-		}
-	}
-	return kinds.Try{EndedMs: a.Ended, TookUs: took, HasFailed: a.Error != ""}
-}
-
-// addUntimedFailures adds the failed steps of an attempt that only the story has, and the steps that its end has cut
-// off. They get the time ended.
-func addUntimedFailures(t *kinds.Times, a *record.Attempt, timings []record.Timing, ended int64, mayGoOn bool) {
-	acts, _ := timedActs(a, timings)
-	for _, act := range acts {
-		isCutOff := act.Outcome == "" && !mayGoOn
-		if act.timing.Outcome == "" && (isFailure(act.Outcome) || isCutOff) {
-			t.Tries = append(t.Tries, kinds.Try{Step: act.Name, EndedMs: ended, HasFailed: true})
+		s := &timings[i]
+		try := s.Try()
+		switch {
+		case s.Outcome == "" && s.Attempt == running:
+			try = runningTry(s.Name, s.Began)
+		case s.Outcome == "" && s.Took == 0: // The end of its attempt is not stored.
 			t.Lacks.Steps = true
 		}
+		t.Tries = append(t.Tries, try)
+	}
+}
+
+// readAttempts adds the attempts in the story of a message, and returns the number of the one in progress, or 0.
+func (a *API) readAttempts(m *kinds.Entry, r *record.Record, t *kinds.Times) (running uint32) {
+	goesOn := a.isProcessing(m, r)
+	story := a.endedStory(m, r, goesOn)
+
+	t.OmittedAttempts = int(m.Attempts) - len(story.Attempts)
+	t.Lacks.Attempts = t.OmittedAttempts > 0 && story.MayLackLongest
+	t.Lacks.Steps = t.Lacks.Steps || story.Dropped
+	t.BeganMs = 0
+
+	for _, attempt := range story.Attempts {
+		isLast := attempt.Number == m.Attempts
+		if attempt.Number == 1 {
+			t.BeganMs = attempt.Began
+		}
+
+		switch {
+		case isLast && goesOn:
+			running = attempt.Number
+			t.Tries = append(t.Tries, runningTry("", attempt.Began*1000))
+		case attempt.Began != 0 && attempt.Ended != 0:
+			t.Tries = append(t.Tries, attempt.Try(r.Trace.Timings, isLast && r.Stage() == record.StageDone))
+		default:
+			t.Lacks.Attempts = true
+		}
+
+		if r.Trace.Omits != record.OmitsOrdinary { // Otherwise the trace has the failures that matter.
+			addUntimedFailures(t, &attempt, r.Trace.Timings, cmp.Or(attempt.Ended, m.Updated), isLast && goesOn)
+		}
+	}
+
+	t.Lacks.Failures = t.Lacks.Steps && (t.OmittedAttempts > 0 || story.Dropped)
+	return running
+}
+
+// runningTry returns a try that has begun at this time in µs since 1970, and goes on.
+func runningTry(step string, beganUs int64) record.Try {
+	now := time.Now()
+	took := max(1, now.UnixMicro()-beganUs)
+	return record.Try{Step: step, EndedMs: now.UnixMilli(), TookUs: took, Ending: record.TryRunning}
+}
+
+// addUntimedFailures adds the steps of an attempt that only the story has, if they have failed or were cut off. They
+// get the time ended.
+func addUntimedFailures(t *kinds.Times, a *record.Attempt, timings []record.Timing, ended int64, goesOn bool) {
+	acts, _ := timedActs(a, timings)
+	for _, act := range acts {
+		try := record.Try{Step: act.Name, EndedMs: ended, Ending: record.TryFailed}
+		switch {
+		case act.timing.Attempt != 0, act.Outcome == record.Skipped:
+			continue
+		case act.Outcome == record.Completed:
+			t.Lacks.Steps = true
+			continue
+		case act.Outcome == "" && goesOn:
+			try.Ending = record.TryRunning
+		case act.Outcome == "":
+			try.Ending = record.TryInterrupted
+		}
+
+		t.Tries = append(t.Tries, try)
+		t.Lacks.Steps = t.Lacks.Steps || try.Ending != record.TryRunning
 	}
 }
 

@@ -105,8 +105,10 @@ func sortedNames[T any](byName map[meter.Name]T) []meter.Name {
 
 // counter has the figures that are not in a page yet, and those for the metrics.
 type counter struct {
-	mu   sync.Mutex // guards rows
+	mu   sync.Mutex // guards the fields below
 	rows rows[liveRow]
+	// earlier has the runs that have ended before the present minute, by their minute.
+	earlier map[time.Time]*counter
 }
 
 // liveRow has the figures of one workflow or step in this process.
@@ -128,17 +130,70 @@ type tally struct {
 	durations *hdr.Histogram
 }
 
-// addTime adds a duration of the message with this id. It is unknown unless it is above 0.
-func (t *tally) addTime(id string, took time.Duration) {
-	if took <= 0 {
+// totalsOf returns the totals of one run.
+func totalsOf(run *meter.Run) (one totals) {
+	if run.Took > 0 {
+		one = timed(run.ID, run.Took)
+		one.time = float64(max(0, run.Took-run.CountedTime))
+	}
+	if run.IsCounted {
+		return one
+	}
+
+	one.runs = 1
+	if run.HasFailed {
+		one.failures = 1
+	}
+	if run.IsInterrupted {
+		one.interrupted = 1
+	}
+	return one
+}
+
+// timed returns the totals of a duration of the message with this id.
+func timed(id string, took time.Duration) totals {
+	return totals{time: float64(took), max: min(took, longest), slowestID: id}
+}
+
+// record adds the totals of one run.
+func (t *tally) record(one totals) {
+	t.add(one)
+	if one.max == 0 {
 		return
 	}
 
-	t.add(totals{time: float64(took), max: min(took, longest), slowestID: id})
 	if t.durations == nil {
 		t.durations = newHistogram()
 	}
-	_ = t.durations.RecordValue(int64(min(took, longest))) // The value is within the range.
+	_ = t.durations.RecordValue(int64(one.max)) // The value is within the range.
+}
+
+// counterFor returns the counter for a time in another minute than the present one, or else nil. The caller holds c.mu.
+func (c *counter) counterFor(at time.Time) *counter {
+	if at.IsZero() {
+		return nil
+	}
+	minute := at.Truncate(time.Minute).UTC()
+	if minute.Equal(time.Now().Truncate(time.Minute)) {
+		return nil
+	}
+
+	if c.earlier == nil {
+		c.earlier = map[time.Time]*counter{}
+	}
+	if c.earlier[minute] == nil {
+		c.earlier[minute] = new(counter)
+	}
+	return c.earlier[minute]
+}
+
+// takeEarlier removes the figures of the earlier minutes.
+func (c *counter) takeEarlier() map[time.Time]*counter {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	taken := c.earlier
+	c.earlier = nil
+	return taken
 }
 
 // Count implements [meter.Counter].
@@ -151,29 +206,25 @@ func (c *counter) Count(run meter.Run) {
 	defer c.mu.Unlock()
 	r := c.rows.of(run.Name)
 
-	if !run.IsCounted {
-		one := totals{runs: 1}
-		if run.HasFailed {
-			one.failures = 1
-		}
-		r.recent.add(one)
-		r.lifetime.add(one)
-	}
-
-	r.recent.addTime(run.ID, run.Took)
+	one := totalsOf(&run)
+	r.lifetime.add(one)
 	if run.Took > 0 {
 		bucket, _ := slices.BinarySearch(meter.Buckets[:], run.Took)
 		r.buckets[bucket]++
-		r.lifetime.time += float64(run.Took)
 	}
+
+	if earlier := c.counterFor(run.EndedAt); earlier != nil {
+		r = earlier.rows.of(run.Name)
+	}
+	r.recent.record(one)
 
 	if run.NoStep > 0 {
 		r.noStep.runs++
-		r.noStep.addTime(run.ID, run.NoStep)
+		r.noStep.record(timed(run.ID, run.NoStep))
 	}
 	if run.Waited > 0 {
 		r.waiting.runs++
-		r.waiting.addTime(run.ID, run.Waited)
+		r.waiting.record(timed(run.ID, run.Waited))
 	}
 }
 

@@ -88,7 +88,7 @@ func (p *Profile) ownIndex(listsOpenRuns bool) (own index) {
 	p.cfg.Running(func(run meter.Run) {
 		r := open.of(run.Name)
 		r.Count++
-		r.Nanos += float64(max(0, run.Took))
+		r.Nanos += float64(max(0, run.Took-run.CountedTime))
 
 		if run.NoStep > 0 {
 			open.of(remainderOf(run.Workflow, admin.ProfileNoStep)).Nanos += float64(run.NoStep)
@@ -119,7 +119,7 @@ func (p *Profile) announceNews(ctx context.Context) {
 func (p *Profile) PassOn(ctx context.Context) {
 	p.collect()
 	p.mu.Lock()
-	hasCounted := p.drafts[hours].Version > 0
+	hasCounted := p.hasCounted
 	p.mu.Unlock()
 
 	if hasCounted {

@@ -1,9 +1,11 @@
 package profile
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 	"slices"
+	"strconv"
 	"time"
 
 	hdr "github.com/HdrHistogram/hdrhistogram-go"
@@ -24,6 +26,8 @@ func newHistogram() *hdr.Histogram { return hdr.New(int64(resolution), int64(lon
 // totals are the figures that need no histogram.
 type totals struct {
 	runs, failures, duplicates uint64
+	// interrupted is how many of the failures were interruptions.
+	interrupted uint64
 	// time is the sum of the durations in nanoseconds. Many runs that sleep for days would overflow a Duration.
 	time float64
 	max  time.Duration
@@ -34,6 +38,7 @@ type totals struct {
 func (t *totals) add(more totals) {
 	t.runs += more.runs
 	t.failures += more.failures
+	t.interrupted += more.interrupted
 	t.duplicates += more.duplicates
 	t.time += more.time
 	if more.max > t.max {
@@ -91,10 +96,11 @@ func micros(d time.Duration) int64 { return max(1, d.Round(time.Microsecond).Mic
 //	the sum of the durations in µs, the longest in ns
 //	P50 and P99 in µs, so that a series needs no histograms
 //	the count of each bin up to the last that has one; a 0 is followed by the number of empty bins that it stands for
-//	if the id of the slowest message is known: 0, and binCount plus the length of that id
-//	for each 8 bytes of the id: 0, and those bytes as a number, little endian
+//	if any run was interrupted: their number in decimal digits, as a tail
+//	after that tail, or if it is known: the id of the slowest message, as a tail
 //
-// The id has the form of empty bins after the last one, so that 0.15.0 accepts the cell, and passes it on.
+// A tail is 0 and binCount plus its length, and then for each 8 of its bytes 0 and those as a number, little endian. It
+// has the form of empty bins after the last one, so that earlier releases accept the cell, and pass it on.
 type cell []byte
 
 func (f *figures) encode() (c cell) {
@@ -116,17 +122,24 @@ func (f *figures) encode() (c cell) {
 		}
 		c = binary.AppendUvarint(c, uint64(count))
 	}
+
+	if f.interrupted > 0 {
+		return appendTail(appendTail(c, strconv.FormatUint(f.interrupted, 10)), f.slowestID)
+	}
 	return appendID(c, f.slowestID)
 }
 
-// appendID appends the last fields of a cell.
+// appendID appends the id of the slowest message to a cell, if it is known.
 func appendID(c cell, id string) cell {
 	if id == "" {
 		return c
 	}
+	return appendTail(c, id)
+}
 
-	c = binary.AppendUvarint(append(c, 0), binCount+uint64(len(id)))
-	for part := range slices.Chunk([]byte(id), 8) {
+func appendTail(c cell, text string) cell {
+	c = binary.AppendUvarint(append(c, 0), binCount+uint64(len(text)))
+	for part := range slices.Chunk([]byte(text), 8) {
 		var padded [8]byte
 		copy(padded[:], part)
 		c = binary.AppendUvarint(append(c, 0), binary.LittleEndian.Uint64(padded[:]))
@@ -154,6 +167,7 @@ func (f *figures) addCell(c cell) (t totals, p percentiles, isValid bool) {
 			if empty := r.number(); empty < binCount {
 				bin += empty
 			} else {
+				t.interrupted, _ = strconv.ParseUint(cmp.Or(t.slowestID, "0"), 10, 64) // A damaged number counts as 0.
 				t.slowestID = r.id(empty - binCount)
 			}
 		case bin >= binCount || count > maxCount:
@@ -185,7 +199,7 @@ func (r *reader) number() uint64 {
 	return n
 }
 
-// id reads the id that ends a cell.
+// id reads a tail of a cell.
 func (r *reader) id(length uint64) string {
 	var id []byte
 	for uint64(len(id)) < length && !r.isDamaged {

@@ -50,6 +50,8 @@ type Profile struct {
 	collectedAt time.Time
 	// isUnannounced says that the drafts have changed since the last announcement.
 	isUnannounced bool
+	// hasCounted says that this process has stored a page of its own.
+	hasCounted bool
 }
 
 // Open loads the stored pages. It skips those that it cannot read, because a peer may have them.
@@ -104,11 +106,19 @@ func (p *Profile) collect() {
 	at := p.collectedAt
 	p.collectedAt = time.Now()
 
+	p.publish(&p.drafts, at, &p.counter)
+	for minute, c := range p.takeEarlier() {
+		p.publish(new([len(scales)]draft), minute, c)
+	}
+}
+
+// publish moves a counter's figures for the time at into the drafts, and stores those. The caller holds p.mu.
+func (p *Profile) publish(drafts *[len(scales)]draft, at time.Time, c *counter) {
 	hasChanged := false
-	for name, f := range p.take() {
+	for name, f := range c.take() {
 		hasChanged = true
 		for s := range scales {
-			p.drafts[s].add(scale(s), at, name, f)
+			drafts[s].add(scale(s), at, name, f)
 		}
 	}
 	if !hasChanged {
@@ -116,7 +126,8 @@ func (p *Profile) collect() {
 	}
 
 	p.isUnannounced = true
+	p.hasCounted = true
 	for s := range scales {
-		p.store.add(p.drafts[s].nextVersion())
+		p.store.add(drafts[s].nextVersion())
 	}
 }

@@ -138,13 +138,14 @@ func sortedRows(all *rows[gathered], intervals int) []admin.ProfileRow {
 // row converts the figures to the form that the API returns.
 func (g *gathered) row(name meter.Name, intervals int) admin.ProfileRow {
 	series := admin.ProfileSeries{
-		Runs:       make([]uint64, intervals),
-		Failures:   make([]uint64, intervals),
-		Duplicates: make([]uint64, intervals),
-		P50Us:      make([]int64, intervals),
-		P99Us:      make([]int64, intervals),
-		MaxUs:      make([]int64, intervals),
-		SlowestIDs: make([]string, intervals),
+		Runs:        make([]uint64, intervals),
+		Failures:    make([]uint64, intervals),
+		Interrupted: make([]uint64, intervals),
+		Duplicates:  make([]uint64, intervals),
+		P50Us:       make([]int64, intervals),
+		P99Us:       make([]int64, intervals),
+		MaxUs:       make([]int64, intervals),
+		SlowestIDs:  make([]string, intervals),
 	}
 
 	var whole figures
@@ -158,6 +159,7 @@ func (g *gathered) row(name meter.Name, intervals int) admin.ProfileRow {
 		t, p := whole.addInterval(rest[:count])
 		series.Runs[i] = t.runs
 		series.Failures[i] = t.failures
+		series.Interrupted[i] = t.interrupted
 		series.Duplicates[i] = t.duplicates
 		series.P50Us[i] = p.p50
 		series.P99Us[i] = p.p99
@@ -170,18 +172,22 @@ func (g *gathered) row(name meter.Name, intervals int) admin.ProfileRow {
 	if cmp.Or(series.SlowestIDs...) == "" {
 		series.SlowestIDs = nil
 	}
+	if whole.interrupted == 0 {
+		series.Interrupted = nil
+	}
 
 	row := admin.ProfileRow{
-		Workflow:   name.Workflow,
-		Step:       name.Step,
-		Kind:       name.Kind,
-		Runs:       whole.runs,
-		Failures:   whole.failures,
-		Duplicates: whole.duplicates,
-		Open:       g.open.Count,
-		TotalUs:    int64(math.Round(whole.time / float64(time.Microsecond))),
-		SlowestID:  whole.slowestID,
-		Series:     series,
+		Workflow:    name.Workflow,
+		Step:        name.Step,
+		Kind:        name.Kind,
+		Runs:        whole.runs,
+		Failures:    whole.failures,
+		Interrupted: whole.interrupted,
+		Duplicates:  whole.duplicates,
+		Open:        g.open.Count,
+		TotalUs:     int64(math.Round(whole.time / float64(time.Microsecond))),
+		SlowestID:   whole.slowestID,
+		Series:      series,
 	}
 	if whole.max > 0 {
 		p := whole.percentiles()

@@ -16,8 +16,9 @@ func doneDespiteFailure(m notices.Mistake) *finding.Draft {
 			timestamp(m.At)).
 		Explain("That may have happened to earlier requests too.")
 
-	return d.Remedy("Find the requests in the service's log, which names one a minute and counts the others.").
-		Run(finding.Master, shell.Journalctl("--grep", "will not be repeated")).
+	list := shell.Interlok("messages ls --all --state done --workflow", m.Workflow).Then("--failed-step", m.Effect)
+	return d.Remedy("List the requests in which it has failed. A later try may have succeeded in some.").
+		Run(finding.Master, list).
 		Remedy("Check the effect with its receiver, and do the missing work by hand.").
 		Remedy("If the effect is required, answer its error with a status from 500, or over gRPC with an error. " +
 			"Or let httphook.Options.Failed in the program return true for such a response.").

@@ -76,7 +76,9 @@ func resend(d *finding.Draft, t target) {
 	case t.source.isKafka:
 		rewindKafka(d, t)
 	case t.source.origin == record.FromRequest:
-		d.Remedy("To finish it, have its caller repeat the request with the same idempotency key.")
+		d.Remedy("To finish it, have its caller repeat the request with the same idempotency key.").
+			If(t.Case.isHalfDone()).
+			Explain("If your callers do not return, see \"Callers that give up\" in docs/hooks.md.")
 	case t.path() != "":
 		d.Remedy("To finish it, let the service poll its folder. " + noUpload)
 	default:

@@ -18,8 +18,10 @@ func (w *Watcher) StalledDeliveries(api *messages.API) stuck.Findings {
 		return stuck.Findings{}
 	}
 	loose := api.LooseEnds()
+	doubts := api.DoubtFindings()
 	return stuck.Findings{
+		HalfDone: slices.Concat(swept.HalfDone, doubts.HalfDone),
 		Problems: slices.Concat(swept.Problems, loose.Problems),
-		Advice:   slices.Concat(swept.Advice, loose.Advice, api.DoubtAdvice()),
+		Advice:   slices.Concat(swept.Advice, loose.Advice, doubts.Advice),
 	}
 }

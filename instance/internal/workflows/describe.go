@@ -8,6 +8,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/advice/shell"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/runs"
 )
@@ -45,8 +46,11 @@ func (k Runs) Phase(m *kinds.Entry) string {
 // Describe adds what the header of a run says, and the steps that were repeated, are in doubt or have failed.
 func (k Runs) Describe(m *kinds.Entry, d *admin.Message) {
 	k.describeHeader(m, d)
-	whole, _ := tryOfRun(m)
-	d.TookUs = whole.TookUs
+	if whole, _ := tryOfRun(m); whole.Ending == record.TryRunning {
+		d.SoFarUs = whole.TookUs
+	} else {
+		d.TookUs = whole.TookUs
+	}
 
 	journal := k.journalWithSetbacks(m)
 	d.Repeated = kinds.ListOrNil(repeatedStepsOf(m, journal))

@@ -81,10 +81,12 @@ func runTimeline(rec *runs.Record, events []runs.Event, goesOn bool) []admin.Mes
 			row.Instance = e.Instance
 			row.Error = ""
 		case e.Type == runs.EventInterrupted: // it may have been recorded much later, and on another machine
-			row.Time = nil
+			row.Time = kinds.TimeOf(e.Ended)
 			wasCutOff = true
 		case e.Type == runs.EventInDoubt:
+			try, _ := e.StepTry() // Each step in doubt has a name.
 			row.Time = kinds.TimeOf(e.Began)
+			row.TookUs = try.TookUs
 			all = insertStep(all, row)
 			continue
 		}
@@ -92,10 +94,12 @@ func runTimeline(rec *runs.Record, events []runs.Event, goesOn bool) []admin.Mes
 	}
 
 	// Add the steps that have begun and not ended.
-	for _, s := range rec.Message.Open() {
-		row := admin.MessageEvent{Type: runs.EventInDoubt, Attempt: attempt, Instance: instance, Step: s.Name}
-		row.Repeated = seen.noteTry(s.Name)
-		row.Time = kinds.TimeOf(rec.Began[s.Name])
+	for _, e := range rec.OpenSteps() {
+		try, _ := e.StepTry() // Each open step has a name.
+		row := admin.MessageEvent{Type: runs.EventInDoubt, Attempt: attempt, Instance: instance, Step: e.Step}
+		row.Repeated = seen.noteTry(e.Step)
+		row.Time = kinds.TimeOf(e.Began)
+		row.TookUs = try.TookUs
 		if goesOn {
 			row.Type = admin.EventInProgress
 		}
@@ -106,7 +110,9 @@ func runTimeline(rec *runs.Record, events []runs.Event, goesOn bool) []admin.Mes
 	}
 
 	if rec.Open && !goesOn { // the next attempt will record this interruption
-		all = append(all, admin.MessageEvent{Type: runs.EventInterrupted, Attempt: attempt, Instance: instance})
+		row := admin.MessageEvent{Type: runs.EventInterrupted, Attempt: attempt, Instance: instance}
+		row.Time = kinds.TimeOf(rec.Ended)
+		all = append(all, row)
 	}
 	return all
 }
@@ -128,5 +134,5 @@ func (k Runs) attemptInProgress(rec *runs.Record, source *admin.CacheCopy) bool 
 	if source != nil && source.Of != rec.Message.Instance {
 		return false
 	}
-	return rec.Open && rec.Message.Epoch >= k.Cache.Pos().Epoch
+	return rec.Open && rec.Ended == 0 && rec.Message.Epoch >= k.Cache.Pos().Epoch
 }

@@ -53,7 +53,7 @@ func messageQueryPath(q admin.MessageQuery, route string, more ...any) string {
 	return withQuery(route, append(more, "state", q.State, "workflow", q.Workflow, "search", q.Search,
 		"olderMs", q.OlderMs, "newerMs", q.NewerMs, "phase", q.Phase, "deep", q.Deep, "orderKey", q.OrderKey,
 		"label", q.Label, "slowerThanUs", q.SlowerThanUs, "step", q.Step, "failedStep", q.FailedStep,
-		"failedAttempt", q.FailedAttempt, "fromMs", q.FromMs, "toMs", q.ToMs)...)
+		"failedAttempt", q.FailedAttempt, "anyEnding", q.AnyEnding, "fromMs", q.FromMs, "toMs", q.ToMs)...)
 }
 
 // streamMessages reads a stream of messages, and returns their number. It times out only when no message has arrived

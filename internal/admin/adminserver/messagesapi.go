@@ -71,6 +71,7 @@ func messageFilters(q *admin.MessageQuery) *flag.FlagSet {
 	params.StringVar(&q.Step, "step", "", "")
 	params.StringVar(&q.FailedStep, "failedStep", "", "")
 	params.BoolVar(&q.FailedAttempt, "failedAttempt", false, "")
+	params.BoolVar(&q.AnyEnding, "anyEnding", false, "")
 	apihttp.IntParam(params, &q.FromMs, "fromMs", math.MaxInt64)
 	apihttp.IntParam(params, &q.ToMs, "toMs", math.MaxInt64)
 	return params

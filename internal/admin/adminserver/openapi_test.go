@@ -184,6 +184,10 @@ var parameters = map[string]object{
 		"description": "Select only messages in which an attempt has failed, and runs that have failed or are given up",
 		"schema":      object{"type": "boolean"},
 	},
+	"anyEnding": {
+		"description": "Also select by the time of a try that is running or was interrupted, or of a retried run",
+		"schema":      object{"type": "boolean"},
+	},
 	"fromMs": {
 		"description": "Count only the attempts and tries that ended at or after this time, in milliseconds since 1970",
 		"schema":      object{"type": "integer", "minimum": 1},
@@ -400,7 +404,7 @@ var otherOperations = []operation{
 		summary: "List messages and runs, the most recently changed first",
 		params: []string{
 			"messageState", "phase", "workflow", "orderKey", "label", "search", "deep", "olderMs", "newerMs",
-			"slowerThanUs", "timedStep", "failedStep", "failedAttempt", "fromMs", "toMs", "messageLimit",
+			"slowerThanUs", "timedStep", "failedStep", "failedAttempt", "anyEnding", "fromMs", "toMs", "messageLimit",
 			"inLabels", "exactFirst", "messageAfter",
 		},
 		answers: map[int]any{200: admin.MessagePage{}},
@@ -414,7 +418,7 @@ var otherOperations = []operation{
 		summary: "Stream all messages and runs, one on each line. They are unsorted unless you pass `newest`",
 		params: []string{
 			"messageState", "phase", "workflow", "orderKey", "label", "search", "deep", "olderMs", "newerMs", "newest",
-			"slowerThanUs", "timedStep", "failedStep", "failedAttempt", "fromMs", "toMs",
+			"slowerThanUs", "timedStep", "failedStep", "failedAttempt", "anyEnding", "fromMs", "toMs",
 		},
 		answers: map[int]any{200: admin.Message{}}, kind: ndjson,
 		tries: []try{{admin.MessagesAll, "", 200}, {admin.MessagesAll + "?limit=1", "", 400}},

@@ -12,7 +12,7 @@ func (m *Envelope) Record() record.Record { return m.recordWith(nil) }
 func (m *Envelope) ReadRecord(r *record.Record) {
 	timings := r.Trace.Timings[:0]
 	*r = m.recordWith(r.Effects)
-	r.Trace.Timings = m.appendTimings(timings, r.Effects)
+	r.Trace.Timings, r.Trace.Omits = m.appendTimings(timings, r.Effects)
 }
 
 // recordWith is like Record, but overwrites the memory of spare with the effects.

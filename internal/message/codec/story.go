@@ -20,13 +20,15 @@ import (
 //	             plus 8 for a step, 16 if repeated
 //	    name, id, error: texts
 //	producers    like acts
-//	flags        number, which may be missing: 1 the story was dropped before; 2 is stored, but no longer used
+//	flags        number, which may be missing: 1 the story was dropped before; 2 is stored, but no longer used;
+//	             4 attempts are missing, but the longest is not among them
 //	changes      a count, left out if it is 0, and for each three numbers: kind (1 cancel, 2 retry), at, after
 //
 // An empty value stands for a story that was dropped. Readers skip further bytes and flags, because later versions may
 // add some.
 const (
-	storyDropped = 1
+	storyDropped      = 1
+	storyKeepsLongest = 4
 
 	actOutcomeMask = 7
 	actIsStep      = 8
@@ -79,7 +81,8 @@ func EncodeStory(s *record.Story) []byte {
 		b = appendActs(appendText(appendText(b, a.Instance), a.Error), a.Acts)
 	}
 	b = appendActs(b, s.Producers)
-	b = binary.AppendUvarint(b, flagIf(s.Dropped, storyDropped))
+	keepsLongest := s.OmitsAttempts() && !s.MayLackLongest
+	b = binary.AppendUvarint(b, flagIf(s.Dropped, storyDropped)|flagIf(keepsLongest, storyKeepsLongest))
 	return appendChanges(b, s.Changes)
 }
 
@@ -128,9 +131,12 @@ func parseStory(b []byte) (s record.Story) {
 	}
 	s.Producers = r.acts()
 
+	var flags uint64
 	if len(r.rest) > 0 {
-		s.Dropped = r.number()&storyDropped != 0
+		flags = r.number()
 	}
+	s.Dropped = flags&storyDropped != 0
+	s.MayLackLongest = s.OmitsAttempts() && flags&storyKeepsLongest == 0
 
 	if r.damaged {
 		return record.Story{}

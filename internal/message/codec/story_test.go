@@ -18,8 +18,14 @@ func TestStoryBytes(t *testing.T) {
 		},
 		Producers: []record.Act{{Name: "p", Outcome: record.Completed, IsStep: true}},
 	}
-	if got := EncodeStory(&want); string(got) != storyBytes+"\x00" {
+	if got := EncodeStory(&want); string(got) != storyBytes+"\x04" {
 		t.Errorf("the bytes are %q", got)
+	}
+
+	// Without that flag, the missing first attempt may have been the longest.
+	unflagged := parseStory([]byte(storyBytes + "\x00"))
+	if !unflagged.MayLackLongest || string(EncodeStory(&unflagged)) != storyBytes+"\x00" {
+		t.Errorf("the story without the flag is %+v, want it to lack the longest attempt for good", unflagged)
 	}
 	if got := parseStory([]byte(storyBytes + "later")); !reflect.DeepEqual(got, want) {
 		t.Errorf("the story is %+v", got)

@@ -19,6 +19,8 @@ import (
 //	           took    number, µs
 //	form 3   with the detail 0: the following steps belong to the attempt n before the last one
 //	         with the detail 1: a label, whose name follows in n bytes, and then its value as a text
+//	         with the detail 2: n is the record.Omission. This item ends a trace of 32 or more steps. Without it, such a
+//	         trace may lack any step.
 //
 // Readers stop at any other item, because later versions may add some.
 const (
@@ -29,6 +31,7 @@ const (
 
 	detailAttempt = 0
 	detailLabel   = 1
+	detailOmits   = 2
 )
 
 // traceHead is the number with which an item of a trace begins.
@@ -78,6 +81,10 @@ func appendTrace(b []byte, r *record.Record, started int64) []byte {
 		b = binary.AppendUvarint(binary.AppendVarint(b, t.Began-previousEnd), uint64(t.Took))
 		previousEnd = t.Began + t.Took
 	}
+
+	if len(r.Trace.Timings) >= record.AllTimings {
+		b = traceHead{formOther, detailOmits, uint64(r.Trace.Omits)}.appendTo(b)
+	}
 	return b
 }
 
@@ -89,7 +96,7 @@ func appendTimingName(b []byte, r *record.Record, t *record.Timing) []byte {
 	}
 
 	if r.Kind == record.Delivery {
-		for i := range min(len(r.Effects), record.MaxTimings) {
+		for i := range min(len(r.Effects), record.AllTimings) {
 			if e := &r.Effects[i]; e.Name == t.Name && e.ID == t.ID {
 				return traceHead{formKnownName, outcome, uint64(i) + 1}.appendTo(b)
 			}
@@ -140,11 +147,13 @@ func (m *Envelope) HasLabel(l record.Label) bool {
 // Trace decodes the trace of the message, given the effects of its record. It stops at a damaged item, because a trace
 // must not keep its message from running.
 func (m *Envelope) Trace(effects []record.Effect) record.Trace {
-	return record.Trace{Labels: m.Labels(), LabelsDropped: m.labelsDropped, Timings: m.appendTimings(nil, effects)}
+	t := record.Trace{Labels: m.Labels(), LabelsDropped: m.labelsDropped}
+	t.Timings, t.Omits = m.appendTimings(nil, effects)
+	return t
 }
 
-// appendTimings appends the times of the steps in the trace to an empty list.
-func (m *Envelope) appendTimings(all []record.Timing, effects []record.Effect) []record.Timing {
+// appendTimings appends the times of the steps in the trace to an empty list, and returns which it omits.
+func (m *Envelope) appendTimings(all []record.Timing, effects []record.Effect) ([]record.Timing, record.Omission) {
 	r := reader{rest: m.trace}
 	for isLabel := true; isLabel; {
 		_, _, isLabel = r.label()
@@ -152,15 +161,17 @@ func (m *Envelope) appendTimings(all []record.Timing, effects []record.Effect) [
 
 	attempt := m.Attempts
 	previousEnd := m.Started * 1000
-	for len(r.rest) > 0 && len(all) < record.MaxTimings {
+	for len(r.rest) > 0 && len(all) <= record.MaxTimings {
 		h := r.traceHead()
 		t := record.Timing{Outcome: actOutcomes[h.detail], Attempt: attempt}
 		switch {
 		case h.form == formOther && h.detail == detailAttempt:
 			attempt = m.Attempts - uint32(h.n)
 			continue
-		case h.form == formOther, h.form == formKnownName && h.n > uint64(len(effects)):
-			return all
+		case h.form == formOther && h.detail == detailOmits:
+			return all, record.Omission(min(h.n, uint64(record.OmitsExtremes)))
+		case h.form == formOther, h.form == formKnownName && h.n > uint64(len(effects)), len(all) == record.MaxTimings:
+			return all, record.OmitsExtremes
 		case h.form == formKnownName && h.n == 0:
 			t.Name = m.Step
 		case h.form == formKnownName:
@@ -181,7 +192,11 @@ func (m *Envelope) appendTimings(all []record.Timing, effects []record.Effect) [
 		previousEnd = t.Began + t.Took
 		all = append(all, t)
 	}
-	return all
+
+	if len(all) >= record.AllTimings {
+		return all, record.OmitsExtremes
+	}
+	return all, record.OmitsNothing
 }
 
 // TraceSize returns the number of bytes in the encoded trace.

@@ -116,6 +116,8 @@ type Ledger struct {
 	stopsWorkload func() bool
 	// counter is the argument of [Ledger.SetCounter].
 	counter meter.Counter
+	// termEnds is the argument of [Ledger.SetTermEnds].
+	termEnds codec.TermEnds
 
 	// The lock of the store guards the fields below, the sessions and the reservations.
 	cluster      string
@@ -128,6 +130,8 @@ type Ledger struct {
 	isSaveTimed  bool                    // whether a timer will call saveDue
 	room         room                    // the bodies of replies and the failed records that may be dropped first
 	endedUnseen  map[string]uint64       // by key, the term in which Resume has ended an unseen message
+	// countedInherited has the keys of the messages whose interruption by the last term this term has counted.
+	countedInherited map[string]bool
 	// puts counts the puts of a user's entries that are in progress, by their key.
 	puts map[string]int
 	// unwrittenReports counts the new reported messages that wait for the timer of saveSoon.
@@ -151,6 +155,7 @@ type Ledger struct {
 func New(s Store) *Ledger {
 	l := &Ledger{store: s, reservations: map[string]*reservation{}, resumers: map[string]int{}}
 	l.puts = map[string]int{}
+	l.countedInherited = map[string]bool{}
 	l.counter = meter.Discard{}
 	l.archive, _ = s.(Archive)
 	l.term.Store(1)
@@ -181,6 +186,7 @@ func (l *Ledger) Open() {
 	l.stopping = false
 	l.isSignalAwaited = false
 	l.room = room{}
+	clear(l.countedInherited)
 	l.index.reset()
 	l.term.Or(1) // an odd number means that a term is in progress
 }

@@ -125,7 +125,7 @@ func (s *Session) beginReport(c *call.BeginReport) (Answer, error) {
 	}
 	if replaces {
 		l.countAsWritten(held)
-		l.countAttempt(held, notTimed)
+		l.countAttempt(held, time.Since(held.BeganAt), record.TryInterrupted)
 	}
 
 	l.reservations[r.Key] = r
@@ -243,6 +243,7 @@ func reserveReport(last *record.Record, c *call.BeginReport, term uint64) *reser
 		r.Trace = last.Trace.Clone()
 		r.story = new(codec.StoryOf(last))
 		r.story.NoteCancel(last, r.BeganAt)
+		r.Trace.CutOffAll(r.story)
 		r.story.BeginAttempt(r.Attempts)
 		r.storeStory()
 	}

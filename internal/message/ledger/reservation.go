@@ -67,8 +67,8 @@ type reservation struct {
 	timedCalls uint32
 	// inSteps is for how long at least one of the steps that have ended was running.
 	inSteps time.Duration
-	// isCounted says that the profile has the attempt, which may go on after its expiry.
-	isCounted bool
+	// counted is what the profile has of the attempt, which may go on after its expiry.
+	counted counted
 }
 
 type effectName struct{ name, id string }

@@ -63,11 +63,14 @@ func (s *Session) Close() {
 	s.isClosed = true
 	l.saveAll()
 	for number, r := range s.open {
-		if l.reservations[r.Key] == r {
-			if r.unsavedEffect != "" {
-				_, _ = l.endWithoutRoom(r, l.save(r)) // Nobody is left to receive the answer.
-			}
-			l.countAttempt(r, notTimed)
+		switch {
+		case l.reservations[r.Key] != r:
+		case r.unsavedEffect != "":
+			r.noteAttemptEnd(time.Now().UnixMilli(), "")
+			_, _ = l.endWithoutRoom(r, l.save(r)) // Nobody is left to receive the answer.
+			l.countAttempt(r, time.Since(r.BeganAt), record.TryInterrupted)
+		default:
+			l.endInterrupted(r)
 		}
 		s.release(number)
 	}
@@ -237,7 +240,7 @@ func (s *Session) applyInDelivery(c call.Call) (Answer, error) {
 	case *call.EffectEnd:
 		l.endTiming(r, stepKey{effect: effectName{c.Name, c.ID}}, c.Outcome, c.Took)
 	case *call.End:
-		defer l.countAttempt(r, c.Took)
+		defer l.countEnd(r, c.Took)
 	}
 	if r.report != nil {
 		return s.applyInReport(r, c)

@@ -18,18 +18,11 @@ func (s *Session) Suspend(number uint64, why string) {
 		return
 	}
 
-	r.noteAttemptEnd(time.Now().UnixMilli(), why)
-
-	// The message has made no progress, and the status counts from its last change.
-	r.Tidied = true
-	r.KeepsAge = !r.unsaved && r.saveErr == nil
-	_ = l.save(r) // If the record is missing, the delivery cannot be revived.
-	r.Tidied = false
-	r.KeepsAge = false
+	_ = l.saveAttemptEnd(r, why) // If the record is missing, the delivery cannot be revived.
 	r.Began = l.store.Peek(r.Key).Began
 
 	// The failure counts now, because the metrics must show a dead program. A revived delivery adds only its times.
-	l.countAttempt(r, notTimed)
+	l.countAttempt(r, time.Since(r.BeganAt), record.TryFailed)
 	delete(l.reservations, r.Key)
 }
 

@@ -124,12 +124,13 @@ func TestEffectDoesNotBeginIfItsSharedWriteFails(t *testing.T) {
 func TestEndsOfParallelEffectsShareAWrite(t *testing.T) {
 	const effects = 100
 	for name, tt := range map[string]struct {
-		ends int
-		then func(*ledger.Session)
+		ends   int
+		then   func(*ledger.Session)
+		writes int
 	}{
-		"the last effect ends":  {effects, func(*ledger.Session) {}},
-		"one effect goes on":    {effects - 1, func(*ledger.Session) { time.Sleep(3 * time.Millisecond) }},
-		"the program is killed": {effects - 1, (*ledger.Session).Close},
+		"the last effect ends":  {effects, func(*ledger.Session) {}, 1},
+		"one effect goes on":    {effects - 1, func(*ledger.Session) { time.Sleep(3 * time.Millisecond) }, 1},
+		"the program is killed": {effects - 1, (*ledger.Session).Close, 2}, // The second write ends the attempt.
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -144,8 +145,8 @@ func TestEndsOfParallelEffectsShareAWrite(t *testing.T) {
 				}
 
 				tt.then(s)
-				if n := store.writes.Load(); n != 1 {
-					t.Errorf("%d writes, want 1", n)
+				if n := store.writes.Load(); int(n) != tt.writes {
+					t.Errorf("%d writes, want %d", n, tt.writes)
 				}
 
 				for i, e := range c.Records()[0].Effects[:tt.ends] {

@@ -21,6 +21,7 @@ func (r *reservation) noteAttempt() {
 	}
 
 	r.story = new(codec.StoryOf(&r.Record))
+	r.Trace.CutOffAll(r.story)
 	r.earlierProducers = slices.Clone(r.Earlier)
 	for _, p := range r.story.Producers {
 		r.earlierProducers = append(r.earlierProducers, p.Name)

@@ -26,19 +26,28 @@ type timedStep struct {
 	beginCall uint32
 	// inStepsBefore is for how long other steps of the attempt had run when it began.
 	inStepsBefore time.Duration
-	isCounted     bool // See [meter.Run].
+	counted       counted
+}
+
+// counted has the fields IsCounted and CountedTime of a [meter.Run].
+type counted struct {
+	isCounted bool
+	took      time.Duration
 }
 
 // run describes the step for the profile.
 func (s *timedStep) run(r *reservation, took time.Duration, hasFailed bool) meter.Run {
-	name := meter.OfStep(r.Workflow, s.name, s.kind)
-	return meter.Run{Name: name, ID: r.ID, Took: took, HasFailed: hasFailed, IsCounted: s.isCounted}
+	run := meter.Run{Name: meter.OfStep(r.Workflow, s.name, s.kind), ID: r.ID, Took: took, HasFailed: hasFailed}
+	run.IsCounted = s.counted.isCounted
+	run.CountedTime = s.counted.took
+	return run
 }
 
 // run describes the attempt for the profile.
 func (r *reservation) run(took time.Duration, hasFailed bool) meter.Run {
 	run := meter.Run{Name: meter.OfWorkflow(r.Workflow), ID: r.ID, Took: took, HasFailed: hasFailed}
-	run.IsCounted = r.isCounted
+	run.IsCounted = r.counted.isCounted
+	run.CountedTime = r.counted.took
 	run.SetRemainder(r.inStepsSoFar())
 	return run
 }
@@ -85,9 +94,6 @@ func (l *Ledger) countSkippedEffects(r *reservation) {
 	}
 }
 
-// notTimed stands for the duration of an attempt or a step that has no reported end.
-const notTimed time.Duration = -1
-
 // countedTime returns the duration in a call as a counter takes it, where 0 means that it is unknown.
 func countedTime(took time.Duration) time.Duration {
 	if took < 0 {
@@ -96,17 +102,32 @@ func countedTime(took time.Duration) time.Duration {
 	return max(took, time.Nanosecond)
 }
 
-// countAttempt counts an attempt that ends. The steps that are still in progress count as failed.
-func (l *Ledger) countAttempt(r *reservation, took time.Duration) {
-	for i := range r.timed {
-		l.counter.Count(r.timed[i].run(r, 0, true))
-		r.timed[i].isCounted = true
+// countEnd counts an attempt whose end the program has reported.
+func (l *Ledger) countEnd(r *reservation, took time.Duration) {
+	ending := record.TryFailed
+	if r.Stage() == record.StageDone {
+		ending = record.TrySucceeded
 	}
-	l.counter.Count(r.run(countedTime(took), r.Stage() != record.StageDone))
-	r.isCounted = true
+	l.countAttempt(r, took, ending)
 }
 
-// beginTiming notes the start of a step or an effect. If the trace is full, only an earlier attempt makes room.
+// countAttempt counts an attempt that ends. The steps that are still in progress count as interrupted.
+func (l *Ledger) countAttempt(r *reservation, took time.Duration, ending record.Ending) {
+	for i := range r.timed {
+		s := &r.timed[i]
+		step := s.run(r, countedTime(time.Since(s.began)), true)
+		step.IsInterrupted = true
+		l.counter.Count(step)
+		s.counted = counted{true, step.Took}
+	}
+
+	attempt := r.run(countedTime(took), ending.HasFailed())
+	attempt.IsInterrupted = ending == record.TryInterrupted
+	l.counter.Count(attempt)
+	r.counted = counted{true, attempt.Took}
+}
+
+// beginTiming notes the start of a step or an effect. If the trace is full, the step is added at its end.
 func (r *reservation) beginTiming(key stepKey, name, kind string) {
 	// Only the start of an effect is reported at once. Any other step counts as if it began when the last one ended.
 	inStepsBefore := r.inSteps
@@ -116,21 +137,21 @@ func (r *reservation) beginTiming(key stepKey, name, kind string) {
 
 	r.timedCalls++
 	now := time.Now()
-	r.timed = append(r.timed, timedStep{key, name, kind, now, r.timedCalls, inStepsBefore, false})
+	r.timed = append(r.timed, timedStep{key, name, kind, now, r.timedCalls, inStepsBefore, counted{}})
 
-	all := r.Trace.Timings
-	switch {
-	case all == nil:
-		all = make([]record.Timing, 0, 4)
-	case len(all) == record.MaxTimings && all[0].Attempt == r.Attempts:
-		return
-	case len(all) == record.MaxTimings:
-		all = slices.Delete(all, 0, 1)
+	if r.Trace.Timings == nil {
+		r.Trace.Timings = make([]record.Timing, 0, 4)
 	}
+	if len(r.Trace.Timings) < record.MaxTimings {
+		r.Trace.Timings = append(r.Trace.Timings, r.timed[len(r.timed)-1].timing(r))
+	}
+}
 
-	t := record.Timing{Name: name, ID: key.effect.id, Began: now.UnixMicro(), Attempt: r.Attempts}
-	t.BeginCall = r.timedCalls
-	r.Trace.Timings = append(all, t)
+// timing returns the entry of a step in progress for the trace.
+func (s *timedStep) timing(r *reservation) record.Timing {
+	t := record.Timing{Name: s.name, ID: s.effect.id, Began: s.began.UnixMicro(), Attempt: r.Attempts}
+	t.BeginCall = s.beginCall
+	return t
 }
 
 // endTiming notes the end of a step or an effect, and counts it unless it is withdrawn.
@@ -144,14 +165,16 @@ func (l *Ledger) endTiming(r *reservation, key stepKey, outcome call.Outcome, to
 
 	all := r.Trace.Timings
 	i := len(all) - 1
-	for i >= 0 && (all[i].Attempt != r.Attempts || all[i].BeginCall != s.beginCall) {
+	for i >= 0 && all[i].Attempt == r.Attempts && all[i].BeginCall > s.beginCall {
 		i--
+	}
+	if i < 0 || all[i].Attempt != r.Attempts || all[i].BeginCall != s.beginCall {
+		i++
+		all = slices.Insert(all, i, s.timing(r))
 	}
 
 	if outcome == call.Withdrawn {
-		if i >= 0 {
-			r.Trace.Timings = slices.Delete(all, i, i+1)
-		}
+		r.Trace.Timings = slices.Delete(all, i, i+1)
 		return
 	}
 
@@ -160,9 +183,6 @@ func (l *Ledger) endTiming(r *reservation, key stepKey, outcome call.Outcome, to
 	}
 	r.inSteps = max(r.inSteps, s.inStepsBefore+countedTime(took))
 	l.counter.Count(s.run(r, countedTime(took), outcome != call.Completed))
-	if i < 0 {
-		return
-	}
 
 	r.timedCalls++
 	t := &all[i]
@@ -179,6 +199,9 @@ func (l *Ledger) endTiming(r *reservation, key stepKey, outcome call.Outcome, to
 		t.Began = byEnd
 	}
 	keepOrder(all, r.Attempts)
+
+	r.Trace.Timings = all
+	r.Trace.Thin(s.name, r.Attempts)
 }
 
 // keepOrder corrects the starts of an attempt's steps for the delay of their reports. The ledger knows how long a step

@@ -1,7 +1,11 @@
 // Package meter has what the ledger and the engine of workflows report to the instance's profile.
 package meter
 
-import "time"
+import (
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
+)
 
 // Workflow is the kind of a workflow's own row.
 const Workflow = "workflow"
@@ -28,18 +32,36 @@ type Run struct {
 	ID        string
 	Took      time.Duration
 	HasFailed bool
+	// IsInterrupted says that the failure is a [record.TryInterrupted].
+	IsInterrupted bool
+	// EndedAt is zero for a run that ends now.
+	EndedAt time.Time
 	// IsCounted says that the run has counted as failed when it seemed to be dead. Only its durations are new.
 	IsCounted bool
+	// CountedTime is the part of Took that has counted then, or at an earlier end of a durable run.
+	CountedTime time.Duration
 
 	// NoStep and Waited are the parts of a workflow's time that belong to no step. Waited has the sleeps and waits of
 	// a durable run, and NoStep the rest.
 	NoStep, Waited time.Duration
 }
 
+// OfTry describes a try that has ended.
+func OfTry(name Name, id string, try record.Try) Run {
+	return Run{
+		Name:          name,
+		ID:            id,
+		Took:          time.Duration(try.TookUs) * time.Microsecond,
+		HasFailed:     try.Ending.HasFailed(),
+		IsInterrupted: try.Ending == record.TryInterrupted,
+		EndedAt:       time.UnixMilli(try.EndedMs),
+	}
+}
+
 // SetRemainder sets NoStep to the time that is left of Took after the steps and the waits.
 func (r *Run) SetRemainder(inSteps time.Duration) {
 	if r.Took > 0 {
-		r.NoStep = max(time.Nanosecond, r.Took-inSteps-r.Waited)
+		r.NoStep = max(time.Nanosecond, r.Took-r.CountedTime-inSteps-r.Waited)
 	}
 }
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// The history of a message keeps its first attempt and the last three. These limits bound its size.
+// The history of a message keeps its first attempt, its longest one, and the last three. These limits bound its size.
 const (
-	maxAttempts = 4
+	lastAttempts = 3
 	// maxActs and maxActBytes limit the effects and steps that an attempt lists, and the size of their texts together.
 	maxActs, maxActBytes = 16, 1500
 	// MaxStoryError is how many bytes of each error are kept.
@@ -27,13 +27,16 @@ type Story struct {
 	Changes []Change
 	// Dropped says that the store has once dropped the story, so it may lack what had happened until then.
 	Dropped bool
+	// MayLackLongest says that attempts are missing which were not compared with the others.
+	MayLackLongest bool
 }
 
 // Attempt is one delivery of a message.
 type Attempt struct {
 	Number   uint32
 	Instance string
-	// Began and Ended are in ms since 1970, by the clock of Instance. They are 0 if they are not known.
+	// Began and Ended are in ms since 1970, by the clock of Instance. They are 0 if they are not known. An attempt that
+	// has succeeded ends with the last change of its record instead.
 	Began, Ended int64
 	// Error is empty if the attempt has succeeded, is in progress, or was interrupted.
 	Error string
@@ -65,6 +68,7 @@ func (r *Record) CompleteStory(s Story) Story {
 	}
 
 	if len(s.Attempts) == 0 || s.Last().Number != r.Attempts {
+		s.MayLackLongest = s.MayLackLongest || len(s.Attempts) < int(r.Attempts)-1
 		s.BeginAttempt(r.Attempts)
 		s.inferLastAttempt(r)
 	}
@@ -72,7 +76,7 @@ func (r *Record) CompleteStory(s Story) Story {
 	last := s.Last()
 	last.Instance = r.Instance
 	last.Began = r.Began
-	if !r.Open && r.Stage() != StageCancelled {
+	if !r.Open && r.Stage() != StageCancelled && last.Ended == 0 {
 		last.Error = cmp.Or(last.Error, Cut(r.Error, MaxStoryError))
 	}
 	return s
@@ -124,15 +128,36 @@ func ActOf(e *Effect) Act {
 	return act
 }
 
+// OmitsAttempts reports whether an attempt before the last one is missing.
+func (s *Story) OmitsAttempts() bool {
+	return len(s.Attempts) > 0 && len(s.Attempts) < int(s.Last().Number)
+}
+
 // Last returns the latest attempt.
 func (s *Story) Last() *Attempt { return &s.Attempts[len(s.Attempts)-1] }
 
-// BeginAttempt appends an attempt. If there are too many, it drops the oldest after the first.
+// BeginAttempt appends an attempt. Of those between the first and the last three, it keeps only one that is the longest
+// of all.
 func (s *Story) BeginAttempt(number uint32) {
-	if surplus := len(s.Attempts) + 1 - maxAttempts; surplus > 0 {
-		s.Attempts = slices.Delete(s.Attempts, 1, 1+surplus)
-	}
 	s.Attempts = append(s.Attempts, Attempt{Number: number})
+	if len(s.Attempts) <= 1+lastAttempts {
+		return
+	}
+
+	first := s.Attempts[0].Number
+	longest := slices.MaxFunc(s.Attempts, func(a, b Attempt) int { return cmp.Compare(a.tookMs(), b.tookMs()) }).Number
+	recent := s.Attempts[len(s.Attempts)-lastAttempts].Number
+	s.Attempts = slices.DeleteFunc(s.Attempts, func(a Attempt) bool {
+		return a.Number != first && a.Number != longest && a.Number < recent
+	})
+}
+
+// tookMs returns the duration of the attempt, or 0 if that is not known.
+func (a *Attempt) tookMs() int64 {
+	if a.Began == 0 || a.Ended == 0 {
+		return 0
+	}
+	return a.Ended - a.Began
 }
 
 // NoteProducer stores the outcome of the latest call of a producer, unless too many other producers are listed.

@@ -9,7 +9,8 @@ import (
 
 // These limits apply to the trace of one message.
 const (
-	MaxTimings   = 32  // number of the steps whose times are kept
+	AllTimings   = 32  // number of the steps up to which all times are kept
+	MaxTimings   = 100 // number of the steps whose times are kept as extremes; see [Trace.Thin]
 	MaxLabels    = 8   // number of its labels
 	MaxLabelText = 100 // bytes of a label's name, and of its value
 )
@@ -20,8 +21,9 @@ type Trace struct {
 	Labels []Label
 	// LabelsDropped says that the store has dropped labels of this message, so that a search may miss it.
 	LabelsDropped bool
-	// Timings lists the steps and effects of the last attempts, in the order of their start.
+	// Timings lists the steps and effects in the order of their start, and Omits says which are missing.
 	Timings []Timing
+	Omits   Omission
 }
 
 // Label is a name and a value by which an operator finds a message.
@@ -62,7 +64,7 @@ func (t *Trace) SetLabel(l Label) error {
 type Timing struct {
 	// ID is the id of an effect, and otherwise empty.
 	Name, ID string
-	// Outcome is Completed, Failed or Permanent. It is empty if the step runs, or its end is unknown.
+	// Outcome is Completed, Failed or Permanent. It is empty if the step runs, or was cut off.
 	Outcome Outcome
 	// Began is in µs since 1970, by the clock of the attempt's master. Took is in µs, and 0 if it is not known.
 	Began, Took int64

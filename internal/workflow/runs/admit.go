@@ -131,7 +131,7 @@ func (t *term) beginStep(a *attempt, slot string, call flowapi.Call) {
 	m := &a.run.rec.Message
 	s.began = time.Now()
 	s.stamp = a.stamp()
-	s.span = t.spans.beginStep(&a.run.span, nameOf(slot), a.run.key)
+	s.span = t.spans.begin(a.run.span.ctx, StepSpan, nameOf(slot), a.run.key)
 
 	// The record lists at most codec.MaxSteps open steps. After a permanent error, parallel steps that the program has
 	// skipped stay in that list. So drop the oldest, to make room for a step that reacts to the error, such as a

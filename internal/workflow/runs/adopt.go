@@ -278,6 +278,11 @@ func (t *term) adopt(key string) (*run, *Header) {
 	if rec.Open {
 		r.crashes++
 	}
+	if rec.isUncounted {
+		for _, e := range rec.OpenSteps() {
+			t.countStep(key, e)
+		}
+	}
 
 	for n := 1; n <= rec.Pages; n++ { // an import brings a run and its pages in any order
 		if page := pageKey(key, n); !t.store.has(page) {

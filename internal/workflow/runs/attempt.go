@@ -1,6 +1,8 @@
 package runs
 
 import (
+	"cmp"
+	"context"
 	"crypto/rand"
 	"fmt"
 	"strings"
@@ -17,6 +19,7 @@ type attempt struct {
 	run    *run
 	worker *worker
 	began  time.Time
+	ended  int64 // when it was released, in ms since 1970
 
 	steps map[string]*step // the steps that have begun or wait; "" is the function itself
 	wake  int64            // when the next attempt is due, if this one is suspended
@@ -122,7 +125,9 @@ func (t *term) beginAttempt(r *run, w *worker) *attempt {
 	m.Epoch = t.cfg.Cache.Pos().Epoch
 	m.Started = a.began.UnixMilli()
 	if r.span.ctx == nil {
-		r.span = t.spans.beginRun(r.queue.name, r.key, events)
+		r.span = t.spans.begin(context.Background(), RunSpan, r.queue.name, r.key)
+		r.span.began = cmp.Or(firstAttempt(events), r.span.began)
+		r.span.spent = spentIn(events)
 	}
 	t.record(r, Event{Type: EventAttempt, Instance: t.cfg.Instance})
 
@@ -160,13 +165,23 @@ func (t *term) interrupt(r *run) {
 	r.rec.Open = false
 	r.rec.Wake = 1 // a time in the past
 	r.rec.Crashes++
-	t.record(r, Event{Type: EventInterrupted})
+	r.rec.Ended = cmp.Or(r.rec.Ended, r.rec.Message.Updated)
+	t.record(r, Event{Type: EventInterrupted, Ended: r.rec.Ended})
 }
 
 // releaseAttempt ends an attempt in memory, and frees its slot in the queue.
 func (t *term) releaseAttempt(a *attempt) {
 	for _, s := range a.steps {
 		s.span.end("the attempt has ended")
+	}
+
+	// A step that outlives its run may still report its outcome. After the end of the term, the next master counts.
+	a.ended = time.Now().UnixMilli()
+	if rec := a.run.rec; rec != nil && len(rec.Message.Steps) > 0 {
+		rec.Ended = a.ended
+	}
+	if t.lateAttempts[a.id] == nil && t.ctx.Err() == nil {
+		t.countCutOff(a)
 	}
 
 	delete(t.attempts, a.id)

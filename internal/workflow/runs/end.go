@@ -49,7 +49,13 @@ func (t *term) finish(r *run, o flowapi.Outcome) {
 		rec.Unsure = t.cfg.Cache.Pos().Epoch
 	}
 
+	spent := r.span.spent
+	if r.span.ctx == nil { // The run has had no attempt in this term.
+		events, _ := t.store.journal(rec) // Without a journal, no time belongs to a step.
+		spent = spentIn(events)
+	}
 	t.record(r, last)
+	t.countEnd(rec, spent)
 	r.span.end(o.Error)
 	if o.State == flowapi.GivenUp {
 		t.cfg.Log.Warn().Str("run", r.key).Str("reason", o.Error).Msg("A run of a workflow was given up")

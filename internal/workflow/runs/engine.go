@@ -44,10 +44,11 @@ type Config struct {
 	Spec func() Spec
 	// Spans returns the source of the spans of a new term. It may be nil.
 	Spans    func() SpanSource
-	Counter  meter.Counter // counts the runs and steps for the profile; may be nil
-	Instance string        // name of this instance
-	Master   func() bool   // reports whether this instance is surely master now
-	Other    func() string // returns the name of the master if that is another instance
+	Counter  meter.Counter  // counts the runs and steps for the profile; may be nil
+	TermEnds codec.TermEnds // dates the attempts that the end of a term has interrupted; may be nil
+	Instance string         // name of this instance
+	Master   func() bool    // reports whether this instance is surely master now
+	Other    func() string  // returns the name of the master if that is another instance
 	// ReportedBefore returns the ids of the reported messages that have been in progress since before the given time.
 	// It may be nil.
 	ReportedBefore func(time.Time) []string
@@ -83,7 +84,7 @@ func New(cfg Config) *Engine {
 		return envelope, err == nil
 	}
 
-	s := store{named, get, named.Amender().Write, cfg.Cache.HeldOrAlone, cfg.Cache.Archive()}
+	s := store{named, get, named.Amender().Write, cfg.Cache.HeldOrAlone, cfg.Cache.Archive(), cfg.TermEnds}
 	e := &Engine{cfg: cfg, store: s}
 	named.Amender().SetOwner(true, runOwner{e})
 	return e

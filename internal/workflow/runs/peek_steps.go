@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/interlok-ha/interlok-ha/internal/message/codec"
 	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
@@ -53,4 +54,15 @@ func cutNumber(text []byte) (n int64, rest []byte) {
 	rest = bytes.TrimLeft(text, "0123456789")
 	n, _ = strconv.ParseInt(string(text[:len(text)-len(rest)]), 10, 64)
 	return n, rest
+}
+
+// PeekEnd returns when a run has ended with this state. A signal, or a step that outlives the run, changes it later.
+func PeekEnd(m *codec.Envelope, state string) int64 {
+	_, rest, isInRecord := bytes.CutLast(m.Payload, []byte("\n"+`{"type":"`+state+`","at":`))
+	if !isInRecord { // The event is in a page.
+		return m.Updated
+	}
+
+	at, _ := cutNumber(rest)
+	return at
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -286,7 +285,12 @@ func (t *term) leave(w *worker) {
 		}
 	}
 
-	maps.DeleteFunc(t.lateAttempts, func(_ string, a *attempt) bool { return a.worker == w })
+	for _, a := range t.lateAttempts {
+		if a.worker == w {
+			t.dropLate(a)
+		}
+	}
+
 	for _, a := range t.attempts {
 		if a.worker != w {
 			continue
@@ -297,6 +301,7 @@ func (t *term) leave(w *worker) {
 		}
 
 		t.releaseAttempt(a)
+		a.run.rec.Ended = a.ended
 		t.interrupt(a.run)
 		_ = t.save(a.run) // the record keeps the steps that were in progress
 		a.run.crashes++

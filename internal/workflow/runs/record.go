@@ -53,6 +53,8 @@ type Header struct {
 
 	Began map[string]int64        `json:"began,omitempty"` // when each of the message's open steps began
 	Calls map[string]flowapi.Call `json:"calls,omitempty"` // the calls of the open steps, if the program describes them
+	// Ended is when the last attempt has ended, if that has cut off the open steps, or if its term has ended.
+	Ended int64 `json:"ended,omitempty"`
 
 	Listens  bool `json:"listens,omitempty"`  // a signal begins the next attempt, even before Wake
 	Child    bool `json:"child,omitempty"`    // the run has a parent
@@ -123,6 +125,7 @@ type Event struct {
 	Permanent bool            `json:"permanent,omitempty"`
 	Until     int64           `json:"until,omitempty"`
 	Began     int64           `json:"began,omitempty"` // always set for a step that followed a permanent error
+	Ended     int64           `json:"ended,omitempty"` // when an interrupted attempt, or a step in doubt, was cut off
 	Key       string          `json:"key,omitempty"`
 	Signal    string          `json:"signal,omitempty"`  // the signal that has ended a sleep
 	Awaits    []string        `json:"awaits,omitempty"`  // the signals that can end a sleep; see truncateSignals
@@ -144,6 +147,8 @@ type Record struct {
 	stored  bool           // whether the run was ever written to the cache
 	// hasNewWork says that the next write is the first with a start or with progress; see Event.isProgress.
 	hasNewWork bool
+	// isUncounted says that the end of the last term has interrupted the attempt, which the profile does not have yet.
+	isUncounted bool
 }
 
 func keyOf(r flowapi.Run) string { return codec.RunPrefix + r.Workflow + "/" + r.ID }
@@ -191,11 +196,21 @@ func (r *Record) closeStep(slot string) {
 	delete(r.Calls, slot)
 }
 
-// takeOpenSteps removes the steps that the last attempt has left open, and returns an EventInDoubt for each.
-func (r *Record) takeOpenSteps() (events []Event) {
+// OpenSteps returns an EventInDoubt for each step that has begun and not ended.
+func (r *Record) OpenSteps() (events []Event) {
 	for _, s := range r.Message.Open() {
-		events = append(events, Event{Type: EventInDoubt, Step: s.Name, Began: r.Began[s.Name], Call: r.Calls[s.Name]})
+		e := Event{Type: EventInDoubt, At: r.Message.Updated, Step: s.Name, Call: r.Calls[s.Name]}
+		e.Began = r.Began[s.Name]
+		e.Ended = r.Ended
+		events = append(events, e)
 	}
+	return events
+}
+
+// takeOpenSteps is like OpenSteps, and removes the steps from the record.
+func (r *Record) takeOpenSteps() []Event {
+	events := r.OpenSteps()
+	r.Ended = 0
 	r.Message.Steps = nil
 	r.Began = nil
 	r.Calls = nil
@@ -216,6 +231,7 @@ type store struct {
 	put         func(ctx context.Context, key string, value []byte, inFlight bool) (cachetypes.Pos, error)
 	awaitCommit func(context.Context, cachetypes.Pos) error // waits for the commit
 	archive     archive.Store
+	termEnds    codec.TermEnds
 }
 
 // load returns the record with this key, or nil if there is none.
@@ -234,6 +250,7 @@ func (s store) load(key string) (*Record, error) {
 		return nil, fmt.Errorf("the run %q was stored by a later release; upgrade this instance", key)
 	}
 	r.Message.Payload = nil
+	s.endInherited(r)
 	return r, nil
 }
 

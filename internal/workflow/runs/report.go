@@ -61,7 +61,7 @@ func (t *term) recordReport(ctx context.Context, r flowapi.Report) (answer flowa
 	// The run of this attempt has ended while a step was still in progress. A report that names no step shows that the
 	// function and all its steps have now returned, so a cancelled ancestor need not wait any longer.
 	if stray := t.lateAttempts[r.Attempt]; stray != nil && r.Step == "" {
-		delete(t.lateAttempts, r.Attempt)
+		t.dropLate(stray)
 		t.wakeAncestors(stray.run.key)
 		t.reviewLane(stray.run.lane)
 	}
@@ -198,7 +198,7 @@ func (a *attempt) endStep(slot, failure string) (took int64) {
 	s := a.step(slot)
 	m := &a.run.rec.Message
 	if !s.began.IsZero() {
-		took = time.Since(s.began).Microseconds()
+		took = max(1, time.Since(s.began).Microseconds())
 	}
 
 	s.began = time.Time{}
@@ -294,7 +294,7 @@ func (t *term) recordLate(r flowapi.Report) *run {
 		return nil
 	}
 
-	e.TookUs = time.Since(s.began).Microseconds()
+	e.TookUs = max(1, time.Since(s.began).Microseconds())
 	s.began = time.Time{}
 	ended.rec.closeStep(r.Step)
 	t.record(ended, e)

@@ -1,7 +1,6 @@
 package runs
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -28,8 +27,8 @@ type SpanSource func(ctx context.Context, kind SpanKind, name, key string) (cont
 // EndSpan reports that a run or a step has ended after this time.
 type EndSpan func(took time.Duration, err error)
 
-// spans reports runs and steps to the profile, and to the plugins of the profiler. The plugins see all attempts of a
-// run in one term as one message.
+// spans reports runs and steps to the plugins of the profiler, which see all attempts of a run in one term as one
+// message. Its counter is that of the profile; see tries.go.
 type spans struct {
 	source  SpanSource
 	counter meter.Counter
@@ -51,31 +50,10 @@ type span struct {
 	ctx     context.Context
 	endSpan EndSpan // It is nil without plugins.
 
-	counter meter.Counter
-	name    meter.Name
-	key     string // the key of the run
 	// began is when the first attempt of a run began, which may have been in an earlier term.
 	began time.Time
 	// spent is used only in the span of a run.
 	spent spentTime
-}
-
-// beginRun reports the start of the run with this key. The events are its journal so far.
-func (s *spans) beginRun(workflow, key string, events []Event) span {
-	sp := s.begin(context.Background(), RunSpan, workflow, key)
-	sp.name = meter.OfWorkflow(workflow)
-	sp.began = cmp.Or(firstAttempt(events), sp.began)
-	for i := range events {
-		sp.spent.add(&events[i], events[i].At*1000)
-	}
-	return sp
-}
-
-// beginStep reports the start of a step of the run with this span and key.
-func (s *spans) beginStep(run *span, name, key string) span {
-	sp := s.begin(run.ctx, StepSpan, name, key)
-	sp.name = meter.OfStep(run.name.Workflow, escape.Text(name, ""), record.Producer)
-	return sp
 }
 
 // skip counts a start of a run that exists already. A parent starts its child again in each attempt, which does not
@@ -88,7 +66,7 @@ func (s *spans) skip(n flowapi.Run) {
 
 // begin reports the start of a run or a step to the plugins. key is the key of the run.
 func (s *spans) begin(ctx context.Context, kind SpanKind, name, key string) span {
-	sp := span{ctx: ctx, counter: s.counter, key: key}
+	sp := span{ctx: ctx}
 	if s.source != nil {
 		sp.ctx, sp.endSpan = s.source(ctx, kind, name, key)
 	}
@@ -109,26 +87,8 @@ func firstAttempt(events []Event) (at time.Time) {
 	return at
 }
 
-// run describes the span for the profile.
-func (s *span) run(now time.Time, hasFailed bool) meter.Run {
-	run := meter.Run{Name: s.name, ID: s.key, Took: now.Sub(s.began), HasFailed: hasFailed}
-	if s.name.Kind == meter.Workflow {
-		run.Waited = s.spent.waitedUntil(now)
-		run.SetRemainder(s.spent.inSteps)
-	}
-	return run
-}
-
-// end reports the end of the span, as a failure unless the text is empty.
+// end reports the end of the span to the plugins, as a failure unless the text is empty.
 func (s *span) end(failure string) {
-	if s.counter != nil {
-		s.counter.Count(s.run(time.Now(), failure != ""))
-	}
-	s.leave(failure)
-}
-
-// leave is like end, but only for the plugins. It is for a run that the next master continues, and will count.
-func (s *span) leave(failure string) {
 	var err error
 	if failure != "" {
 		err = errors.New(failure)
@@ -157,9 +117,10 @@ func (e *Engine) VisitRunning(visit meter.Visitor) {
 		}
 	}
 	for _, a := range t.attempts {
-		for _, s := range a.steps {
-			if s.span.counter != nil {
-				visit(s.span.run(now, false))
+		for slot, s := range a.steps {
+			if !s.began.IsZero() {
+				name := meter.OfStep(a.run.queue.name, escape.Text(nameOf(slot), ""), record.Producer)
+				visit(meter.Run{Name: name, Took: now.Sub(s.began)})
 			}
 		}
 	}
@@ -167,18 +128,17 @@ func (e *Engine) VisitRunning(visit meter.Visitor) {
 
 // soFar describes a run that has not ended for the profile.
 func (r *run) soFar(now time.Time) meter.Run {
-	if r.span.counter == nil {
+	run := meter.Run{Name: meter.OfWorkflow(r.queue.name), Took: now.Sub(time.UnixMilli(r.created))}
+	if r.span.ctx == nil {
 		// The run has had no attempt in this term, so the times of its steps are not loaded. If the run is sleeping,
 		// all the time since its start counts as waiting.
-		run := meter.Run{Name: meter.OfWorkflow(r.queue.name)}
 		if r.heapPlace > 0 {
-			run.Took = now.Sub(time.UnixMilli(r.created))
 			run.Waited = run.Took
 		}
 		return run
 	}
 
-	run := r.span.run(now, false)
+	spent := r.span.spent
 	if a := r.attempt; a != nil { // A step in progress is in no event yet.
 		var longest time.Duration
 		for _, s := range a.steps {
@@ -186,7 +146,9 @@ func (r *run) soFar(now time.Time) meter.Run {
 				longest = max(longest, now.Sub(s.began))
 			}
 		}
-		run.SetRemainder(r.span.spent.inSteps + longest)
+		spent.inSteps += longest
 	}
+
+	spent.describe(&run, now)
 	return run
 }

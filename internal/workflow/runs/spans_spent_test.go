@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/message/meter"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 func TestTimeOfARunIsDividedByItsJournal(t *testing.T) {
@@ -50,15 +51,15 @@ func TestTimeOfARunIsDividedByItsJournal(t *testing.T) {
 			noStep: 50 * time.Second,
 		},
 		"a retry after the end": {
-			events: []Event{at(EventSleep, 10), at(EventRetried, 50), at(EventAttempt, 60)},
-			noStep: 40 * time.Second,
+			events: []Event{at(EventSleep, 10), at(flowapi.GivenUp, 30), at(EventRetried, 50), at(EventAttempt, 60)},
+			noStep: 40 * time.Second, waited: 30 * time.Second,
 		},
 	} {
-		spans := newSpans(nil, meter.Discard{})
-		span := spans.beginRun("w", "flow/w/1", append([]Event{at(EventAttempt, 0)}, c.events...))
+		spent := spentIn(append([]Event{at(EventStarted, 0), at(EventAttempt, 0)}, c.events...))
+		got := meter.Run{Took: 100 * time.Second}
+		spent.describe(&got, time.Unix(began+100, 0))
 
-		got := span.run(time.Unix(began+100, 0), false)
-		if got.NoStep != c.noStep || got.Waited != c.waited || got.ID != "flow/w/1" {
+		if got.NoStep != c.noStep || got.Waited != c.waited {
 			t.Errorf("with %s the run is %+v, want %v without a step and %v of waits", name, got, c.noStep, c.waited)
 		}
 	}

@@ -116,7 +116,7 @@ func (v *version) addDoubtsOf(other *version) bool {
 	size := len(v.tail)
 	for _, e := range append(Unsettled(other.events), other.takeOpenSteps()...) {
 		if !known[e.Step] {
-			v.add(Event{Type: EventInDoubt, Step: e.Step, Began: e.Began, Call: e.Call})
+			v.add(Event{Type: EventInDoubt, Step: e.Step, Began: e.Began, Ended: e.Ended, Call: e.Call})
 		}
 	}
 	return len(v.tail) > size
@@ -252,7 +252,7 @@ func (t *term) reload(old *run) {
 	// The queues skip a run that has ended.
 	hasWaiters := !old.ended
 	old.ended = true
-	old.span.leave("the run has gone on at another master")
+	old.span.end("the run has gone on at another master")
 	t.drop(old.key)
 	t.adoptAll([]string{old.key})
 

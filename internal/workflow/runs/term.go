@@ -161,8 +161,11 @@ func (t *term) run() {
 	for _, a := range t.attempts {
 		t.releaseAttempt(a)
 	}
+	for _, a := range t.lateAttempts {
+		t.dropLate(a)
+	}
 	for _, r := range t.runs {
-		r.span.leave("mastership has ended")
+		r.span.end("mastership has ended")
 	}
 	for t.asleep.Len() > 0 {
 		t.asleep.Pop()
@@ -444,6 +447,11 @@ func (t *term) record(r *run, e Event) {
 	r.rec.add(e)
 	r.dirty = true
 	r.span.spent.add(&e, time.Now().UnixMicro())
+
+	if e.TookUs > 0 { // A sleep or a wait ends without a duration.
+		e.At = r.rec.Message.Updated
+		t.countStep(r.key, e)
+	}
 }
 
 // load reads r.rec from the cache if it is not set, and reports whether the run can go on. A run that cannot is removed

@@ -15,7 +15,10 @@ import (
 )
 
 // changeLine has columns of fixed widths, because a line is printed before the next one is known.
-const changeLine = "%-12s  %-6s  %8v  %-9s  %9s  %s"
+const changeLine = "%-12s  %-6s  %8v  %-9s  %9s  %-24s  %-12s  %-12s  %s"
+
+var changeHead = fmt.Sprintf(changeLine,
+	"TIME", "CHANGE", "RECORD", "STATE", "SIZE", "KEY", "WORKFLOW", "STEP", "ERROR")
 
 func (in *Inspector) cacheWatchCmd() *cobra.Command {
 	var from, prefix, workflow string
@@ -33,12 +36,11 @@ between the two. cache ls -o json has the position.`,
 		if cmd.Flags().Changed("from") && from == "" {
 			return cli.UsageError("--from is empty", "cache ls -o json has the position")
 		}
-		head := fmt.Sprintf(changeLine, "TIME", "CHANGE", "RECORD", "STATE", "SIZE", "KEY  WORKFLOW  STEP  ERROR")
 		changes := c.CacheWatch(cmd.Context(), name, from, prefix)
 		if cmd.Flags().Changed("workflow") {
 			changes = ofWorkflow(changes, workflow)
 		}
-		return screen.Follow(in.Printer, changes, head, changeText)
+		return screen.Follow(in.Printer, changes, changeHead, changeText)
 	})
 
 	cmd.Flags().StringVar(&from, "from", "", "begin after the `POSITION` of a listing, instead of now")
@@ -62,9 +64,10 @@ func ofWorkflow(all iter.Seq2[admin.CacheChange, error], workflow string) iter.S
 
 func changeText(e admin.CacheChange, st screen.Style) string {
 	failure, _, _ := strings.Cut(e.Error, "\n")
-	columns := []string{KeyText(e.Key, e.KeyEncoding), e.Workflow, e.Step, cmp.Or(e.Detail, failure)}
-	what := strings.TrimSpace(strings.Join(columns, "  "))
 	at := e.Time.Local().Format(screen.Clock)
 	size := screen.SizeText(int64(e.Size))
-	return st.ByState(e.Op, fmt.Sprintf(changeLine, at, e.Op, screen.Number(e.Seq), e.State, size, what))
+
+	line := fmt.Sprintf(changeLine, at, e.Op, screen.Number(e.Seq), e.State, size,
+		KeyText(e.Key, e.KeyEncoding), e.Workflow, e.Step, cmp.Or(e.Detail, failure))
+	return st.ByState(e.Op, strings.TrimRight(line, " "))
 }

@@ -28,10 +28,16 @@ func TestWatchShowsTheErrorsOfOneWorkflow(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		_, subject, _ := strings.Cut(changeText(change, screen.Page{}.Style), " B  ")
-		got = append(got, subject)
+		// Each cell begins below its heading.
+		line := changeText(change, screen.Page{}.Style)
+		for _, heading := range []string{"KEY", "WORKFLOW", "STEP", "ERROR"} {
+			cell, _, _ := strings.Cut(line[strings.Index(changeHead, heading):], "  ")
+			got = append(got, cell)
+		}
 	}
-	if want := []string{"o-1  orders  ship  no carrier", "the instance stops"}; !slices.Equal(got, want) {
+
+	want := []string{"o-1", "orders", "ship", "no carrier", "", "", "", "the instance stops"}
+	if !slices.Equal(got, want) {
 		t.Errorf("the watch shows %q, want %q", got, want)
 	}
 }

@@ -28,11 +28,23 @@ func TestRunThatCompensatesIsNotCalledCancelled(t *testing.T) {
 	}
 }
 
-func TestEmptyListKeepsItsHeadings(t *testing.T) {
-	const want = "ID  STATE  WORKFLOW  STEP  AGE  TOOK  STEP TOOK  DOUBT  REPEATED  UNFINISHED  TO DO  PHASE  " +
-		"PARTS  BEHIND  ERROR\n"
+func TestEmptyListKeepsTheHeadingsThatEveryListHas(t *testing.T) {
+	const want = "ID  STATE  WORKFLOW  STEP  AGE\n"
 	if got, _ := runMessages(t, admin.MessagePage{}, "table", "ls"); got != want {
 		t.Errorf("an empty list is %q, want %q", got, want)
+	}
+}
+
+func TestListShowsTheTimeSoFarAndTheFailures(t *testing.T) {
+	failures := admin.MessageFailures{Count: 9, Interrupted: 2, MayBeMore: true}
+	page := admin.MessagePage{Matches: 1, OtherEndings: 3}
+	page.Messages = []admin.Message{{ID: "o-1", SoFarUs: 61e6, Failures: failures}}
+
+	table, notes := runMessages(t, page, "table", "ls")
+	for _, want := range []string{"SO FAR", "61 s", "9+ (2 interrupted)", "leaves out 3 messages whose slow try"} {
+		if got := table + notes; !strings.Contains(got, want) {
+			t.Errorf("the list is %q, want %q in it", got, want)
+		}
 	}
 }
 

@@ -16,7 +16,8 @@ type Kind interface {
 	Describe(m *Entry, d *admin.Message)
 	// Show adds the timeline and the advice to the result of Describe.
 	Show(m *Entry, d *admin.MessageDetail) error
-	// ReadTimes adds the stored times of an entry to t. They change only with the entry. Callers use [Entry.Times].
+	// ReadTimes adds the stored times of an entry to t. Callers use [Entry.Times]. They change only with the entry,
+	// apart from the tries that are running or interrupted.
 	ReadTimes(m *Entry, t *Times)
 
 	// Search returns a matcher that looks for a text in the idempotency keys and the earlier errors of an entry. It

@@ -2,24 +2,21 @@ package kinds
 
 import "github.com/interlok-ha/interlok-ha/internal/message/record"
 
-// Try is an attempt of a message, or one try of a step, that has ended.
-type Try struct {
-	// Step is empty for an attempt. A run counts as one attempt, from its start to its end.
-	Step string
-	// EndedMs is in milliseconds since 1970. TookUs is 0 if the duration is not stored.
-	EndedMs, TookUs int64
-	HasFailed       bool
-}
-
 // Times has what is stored about the attempts and steps of a message.
 type Times struct {
-	Tries []Try
+	Tries []record.Try
 	Lacks Lacks
+	// BeganMs is the start of the first attempt in milliseconds since 1970, or 0 if that is not known.
+	BeganMs int64
+	// OmittedAttempts counts the failed attempts that the story has dropped, and OmitsSteps says that the trace has
+	// dropped tries. None of those was an extreme.
+	OmittedAttempts int
+	OmitsSteps      bool
 	// Scratch is memory into which [Kind].ReadTimes may decode a message. The next message finds it unchanged.
 	Scratch record.Record
 }
 
-// Lacks says whether the stored times may lack the duration of an attempt, that of a step, or a step's failure.
+// Lacks says whether the stored times may lack the longest attempt, the longest try of a step, or all its failures.
 type Lacks struct{ Attempts, Steps, Failures bool }
 
 // Times returns the times of the entry, whose kind is k. The result is valid until the next call of [Entry.Read].
@@ -30,6 +27,8 @@ func (m *Entry) Times(k Kind) *Times {
 		}
 		m.times.Tries = m.times.Tries[:0]
 		m.times.Lacks = Lacks{}
+		m.times.OmittedAttempts = 0
+		m.times.OmitsSteps = false
 		k.ReadTimes(m, m.times)
 		m.hasTimes = true
 	}
