@@ -102,6 +102,9 @@ func (p *page) checkLongProfiles() {
 		spike := hours / 4
 		made.Steps[1].Series.MaxUs[spike] = 30_000_000
 		made.Steps[1].Series.SlowestIDs[spike] = hostile
+		made.Steps[0].Series.Failures[spike] = 5
+		made.Steps[0].Series.Interrupted = make([]uint64, hours+1)
+		made.Steps[0].Series.Interrupted[spike] = 2
 
 		unseen := [2]int64{int64(hours/2) * made.IntervalMs, int64(hours/2+2) * made.IntervalMs}
 		made.Terms[0].To = &admin.Time{Time: made.Since.Add(time.Duration(unseen[0]) * time.Millisecond)}
@@ -127,6 +130,14 @@ func (p *page) checkLongProfiles() {
 		p.expect("[listed.workflow, listed.step, listed.slowerThan, listed.fromMs, listed.toMs].join()",
 			fmt.Sprintf("orders,ship,1.02s,%d,%d", from.UnixMilli(), from.Add(time.Hour).UnixMilli()))
 		p.expect("document.images.length", "0")
+
+		// The failures of that hour lead to the list of the same hour.
+		p.eval("history.back()")
+		p.see("interval", "5 failed (2 interrupted)")
+		p.eval("at('interval').querySelector('a').click()")
+		p.see("found-scope", "with a failed attempt")
+		p.expect("[listed.fromMs, listed.toMs].join()",
+			fmt.Sprintf("%d,%d", from.UnixMilli(), from.Add(time.Hour).UnixMilli()))
 	}
 }
 

@@ -49,6 +49,11 @@ func TestReaderOnASlaveSeesNoValuesAndNoButtons(t *testing.T) {
 	p := chrome.open(url(t, b) + "/#token=" + readerToken)
 	p.see("token-note", "This token only reads")
 	p.see("caches", "Copy on b")
+	p.see("cache-note", "or the other copies")
+
+	// The buttons are hidden from the start, so that they do not flash before the first answer.
+	p.expect(`fetch("").then((page) => page.text()).then((html) =>
+		new DOMParser().parseFromString(html, "text/html").getElementById("message-controls").hidden)`, "true")
 	p.expect("at('orders-box').checkVisibility()", "false")
 	p.show("profile")
 	p.see("profile", "r-1")

@@ -292,7 +292,7 @@ function copiesNote({ copy, slavesUnknown, slavesAgeMs = 0 }) {
 
 async function lookAtCache() {
   if (!known?.cache) return;
-  if (known.readOnly) return drawCacheOfStatus("");
+  if (known.readOnly) return drawCacheOfStatus("A token that only reads does not show the limits or the other copies.");
   try {
     const stats = await ask("v1/cache");
     draw("caches", ...facts([

@@ -86,6 +86,9 @@ addEventListener("hashchange", (event) => {
   // After a message, the keyboard goes on at the link that has led to it.
   const isBackInList = hash.startsWith("#id=") && address().view === "messages";
   if (isBackInList) [...at("found").querySelectorAll("a")].find((link) => link.hash === hash)?.focus();
+
+  // A chart or a figure that has opened a list is now hidden, and has lost the focus.
+  if (hash.startsWith("#/profile") && address().view === "messages") at("search-title").focus({ preventScroll: true });
 });
 
 // round looks again and again, but not at a page that nobody sees.

@@ -80,7 +80,7 @@ function showMessage(m) {
   draw("message-facts", ...facts([
     ["Workflow", visible(m.workflow)],
     ["Phase", m.maybeRunning ? "possibly running" : m.phase],
-    ["Took", m.run && stepTime(m.tookUs ?? null)],
+    ["Took", m.run && tookOf(m)],
     ["Deadline", openWaits(m).map((e) => `${e.until ? clock(e.until) : "none"} (${visible(e.label)})`).join(", ")],
     ["Labels", labelsOf(m)],
     ["Order key", visible(m.orderKey || "")],

@@ -45,6 +45,19 @@ function labelsOf({ labels }) {
   return links.length ? make("span", "labels", ...joined(links, " ")) : "";
 }
 
+const interruptedNote = (n) => n ? ` (${n.toLocaleString()} interrupted)` : "";
+
+// failuresOf says how often a message has failed, in a list that is selected by failures.
+function failuresOf({ failures }) {
+  if (!failures) return "";
+  if (!failures.count) return "before and after this time";
+  const times = count(failures.count, "time") + interruptedNote(failures.interrupted);
+  return failures.mayBeMore ? "at least " + times : times;
+}
+
+// tookOf returns the time of the longest attempt, or that of the one in progress if it is longer.
+const tookOf = ({ tookUs = null, soFarUs }) => soFarUs > tookUs ? stepTime(soFarUs) + " so far" : stepTime(tookUs);
+
 // remarkOf returns what is wrong with a message in a list.
 const remarkOf = (m) => [
   m.unfinished,
@@ -108,10 +121,12 @@ function foundNote(page) {
 function drawFound(page) {
   found = page;
   const messages = page?.messages || [];
+  text("step-took", visible(listed.step || "Step") + " took");
+  text("failed-times", listed.failedStep ? visible(listed.failedStep) + " failed" : "Failed");
   rows("found", messages.map((m) => [
     messageLink(idOf(m), m.key, m.idEncoding, m.workflow), stateOf(m.maybeRunning ? "possibly running" : m.phase || m.state),
     visible(m.workflow), visible(m.failedStep || m.step),
-    clock(m.updated), stepTime(m.tookUs ?? null), stepTime(m.stepTookUs ?? null),
+    clock(m.updated), tookOf(m), stepTime(m.stepTookUs ?? null), failuresOf(m),
     labelsOf(m), partsOf(m), todoOf(m), visible(remarkOf(m)),
   ]));
   at("found-table").hidden = !messages.length;
@@ -129,6 +144,7 @@ async function search() {
   const { state, slowerThan, slowest, ...filters } = listed, hasText = !!filters.search;
   const slowerThanUs = slowerThan && Math.max(1, parseDuration(slowerThan));
   const fields = { ...filters, slowerThanUs, [phases.includes(state) ? "phase" : "state"]: state, limit: mostFound };
+  fields.anyEnding = true;
 
   nextSearch = Infinity;
   try {
@@ -154,7 +170,8 @@ async function lookAtFound() {
   const page = found;
   if (!page?.messages.length) return;
   try {
-    const reread = async (m) => ({ ...await askForMessage({ ...m, id: m.key }), stepTookUs: m.stepTookUs });
+    const reread = async ({ key, idEncoding, workflow, stepTookUs, failures }) =>
+      ({ ...await askForMessage({ id: key, idEncoding, workflow }), stepTookUs, failures });
     const messages = await Promise.all(page.messages.map(reread));
     if (found === page) drawFound({ ...page, messages, copy: messages[0].copy, warning: messages[0].warning });
   } catch {
@@ -188,10 +205,10 @@ function enterList(fields) {
   setFilters(filters);
 }
 
-// submitSearch lists the first page for the form's filters, and puts them into the address.
+// submitSearch lists the first page for only the form's filters, and puts them into the address.
 function submitSearch() {
   const filters = Object.fromEntries(Object.entries(filterFields).map(([name, id]) => [name, at(id).value]));
-  setFilters({ ...scopeOf(listed), slowest: "", ...filters, search: filters.search.trim() });
+  setFilters({ ...filters, search: filters.search.trim() });
   if (address().view === "messages") window.history.replaceState(null, "", addressOf("messages", listed));
   search();
 }

@@ -123,8 +123,17 @@ const span = (ms) => {
   if (hours < 1) return minutes + " min";
   return hours < 48 ? hours + " h" + (minutes % 60 ? " " + minutes % 60 + " min" : "") : Math.round(hours / 24) + " days";
 };
-const stepTime = (us) => us === null ? "" :
-  us < 1000 ? Math.round(us) + " µs" : us < 9950 ? (us / 1000).toFixed(1) + " ms" : span(us / 1000);
+
+// stepTime is like span for microseconds. Its minutes have seconds, so that a filter with that text finds the step.
+function stepTime(us) {
+  if (us === null) return "";
+  if (us < 1000) return Math.round(us) + " µs";
+  if (us < 9950) return (us / 1000).toFixed(1) + " ms";
+
+  const seconds = Math.floor(us / 1e6);
+  if (seconds < 120 || seconds >= 3600) return span(us / 1000);
+  return Math.floor(seconds / 60) + " min" + (seconds % 60 ? ` ${seconds % 60} s` : "");
+}
 
 const microsecondsIn = { us: 1, µs: 1, ms: 1e3, s: 1e6, m: 6e7, min: 6e7, h: 3.6e9, d: 8.64e10 };
 

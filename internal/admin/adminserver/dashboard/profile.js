@@ -35,11 +35,12 @@ function intervalsOf(row) {
 
   return row.series.runs.map((_, i) => {
     const from = start + i * profile.intervalMs, to = Math.min(from + profile.intervalMs, end);
-    const total = (name) => sum(workflows.map((w) => w.series[name][i]));
+    const total = (name) => sum(workflows.map((w) => w.series[name]?.[i] ?? 0));
     return {
       from, to,
       isOpen: i === row.series.runs.length - 1,
-      runs: total("runs"), failures: total("failures"), duplicates: total("duplicates"),
+      runs: total("runs"), failures: total("failures"), interrupted: total("interrupted"),
+      duplicates: total("duplicates"),
       p50: row.series.p50Us[i], p99: row.series.p99Us[i],
       max: row.series.maxUs[i], slowest: row.series.slowestIds?.[i],
     };
@@ -188,6 +189,7 @@ function wordsFor(interval, row) {
     `In ${span(interval.to - interval.from)} from ${clock(interval.from)}${interval.isOpen ? ", so far" : ""}: `,
     count(interval.runs, "attempt"),
     interval.failures && [", ", linkTo(interval.failures.toLocaleString() + " failed", pointAddress("rate", interval))],
+    interruptedNote(interval.interrupted),
     interval.duplicates && `, ${interval.duplicates.toLocaleString()} skipped`,
     ". ",
     interval.p99 && timesFor(interval, row),
@@ -226,7 +228,6 @@ function pickPointed({ clientX }) {
 }
 at("pictures").addEventListener("pointermove", pickPointed);
 at("pictures").addEventListener("pointerdown", pickPointed);
-at("pictures").addEventListener("pointerleave", (event) => event.pointerType === "mouse" && pickTime(null));
 at("pictures").addEventListener("keydown", ({ key, target }) => {
   const direction = { ArrowLeft: -1, ArrowRight: 1 }[key];
   if (key === "Enter" && target === at("pictures")) openPicked("time");
@@ -256,7 +257,8 @@ function nameCell(row, isChosen) {
 function countCells(row, period) {
   if (row.step && !isStep(row)) return ["", "", "", "", ""];
   const some = (n) => n ? n.toLocaleString() : "";
-  const failed = row.failures ? make("span", "bad", linkTo(some(row.failures), failedAddress(row, period))) : "";
+  const link = linkTo(some(row.failures), failedAddress(row, period));
+  const failed = row.failures ? make("span", "bad", link, interruptedNote(row.interrupted)) : "";
   const rate = row.perMinute ? rateOf(row.perMinute) : "";
   return [row.runs.toLocaleString(), rate, failed, some(row.duplicates), some(row.open)];
 }
