@@ -88,7 +88,7 @@ func TestDeliverExampleOfGRPC(t *testing.T) {
 
 func TestDeliverGuideToRabbitMQ(t *testing.T) {
 	onlyAtNight(t)
-	program := buildProgram(t, goFiles(t, "hooks.md", 3)[0], goFiles(t, "brokers.md", 3)[2])
+	program := buildProgram(t, goFiles(t, "hooks.md", 4)[0], goFiles(t, "brokers.md", 3)[2])
 	url := startRabbitMQ(t)
 	checkLossyOptions(t, url)
 

@@ -27,7 +27,7 @@ func goFiles(t *testing.T, guide string, n int) (files [][]byte) {
 // TestGuidePrograms builds the programs of docs/hooks.md and docs/brokers.md together with their common handler. That
 // for RabbitMQ has a test of its own, which also runs it.
 func TestGuidePrograms(t *testing.T) {
-	hooks, brokers := goFiles(t, "hooks.md", 3), goFiles(t, "brokers.md", 3)
+	hooks, brokers := goFiles(t, "hooks.md", 4), goFiles(t, "brokers.md", 3)
 	// Each program is built in a module that requires its imports.
 	programs := []struct {
 		name, module  string

@@ -55,6 +55,67 @@ func TestCommandsOfHooks(t *testing.T) {
 	sh.console("$ grep -oE '(charging|shipping) [a-z]+' shop.log\ncharging kettle\nshipping kettle")
 }
 
+// slowCarrier replaces the partners of the guide's handler. It logs each call that succeeds, and no shipment does
+// until the file "open" exists.
+const slowCarrier = `package main
+
+import (
+	"context"
+	"crypto/rand"
+	"log"
+	"os"
+	"strings"
+	"time"
+)
+
+func callPartner(_ context.Context, key, request string) (string, error) {
+	for strings.HasPrefix(request, "shipping") {
+		if _, err := os.Stat("open"); err == nil {
+			break
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+
+	receipt := "receipt-" + rand.Text()
+	log.Println(request, "with the key", key, "gives", receipt)
+	return receipt, nil
+}
+`
+
+// TestCommandsOfHooksForCallersThatGiveUp kills the master between the charges and the shipments of three orders. The
+// first two would have the same id if the program only joined the account and the key.
+func TestCommandsOfHooksForCallersThatGiveUp(t *testing.T) {
+	system.Test(t)
+	t.Parallel()
+	runtime.LockOSThread() // the shell dies with the thread that started it
+	defer runtime.UnlockOSThread()
+	sh := newShell(t)
+
+	program := strings.Replace(goCodeUnder(t, "Callers that give up"), ":8080", sh.address, 1)
+	sh.must("mkdir shop && cd shop && cat >main.go <<'EOF'\n" + program + "EOF")
+	sh.must("cat >partner.go <<'EOF'\n" + slowCarrier + "EOF")
+	sh.must(fmt.Sprintf("go mod init example.com/shop && go work init . %q && go build -o shop .", Root(t)))
+
+	sh.must(blocks(t, "hooks.md", "Run it")[3].text)
+	sh.must(`post() { curl -s -w 'status %{http_code}\n' -H "Account: $1" -H "Idempotency-Key: $2" -d "$3" "${@:4}" ` +
+		"http://" + sh.address + "/orders; }")
+	sh.must("until interlok-ha status --instance a | grep -q 'in sync: [ab]'; do sleep 0.1; done")
+	sh.must("until post '' '' '' | grep -q 'status 400'; do sleep 0.1; done")
+
+	sh.must("post ann:o 1 kettle -m 0.5; post ann o:1 toaster -m 0.5; post bob o:1 lamp -m 0.5; true")
+	sh.must(`until [ "$(interlok-ha messages ls --instance a | grep -c ' ship ')" = 3 ]; do sleep 0.1; done`)
+	sh.must(`if interlok-ha is-master -q --instance a; then master=%- next=b; else master=%+ next=a; fi
+		master=$(jobs -p $master); disown $master; kill -9 $master`)
+	sh.must("until interlok-ha is-master -q --instance $next; do sleep 0.1; done; touch open")
+
+	sh.must(`until [ "$(interlok-ha messages ls --instance $next | grep -c ' done ')" = 3 ]; do sleep 0.1; done`)
+	sh.must(`[ "$(post bob o:1 lamp | head -n 1)" = "$(awk '/charging lamp/ { print $NF }' shop.log)" ]`)
+	sh.console("$ post bob o:1 piano\nthis idempotency key belongs to another order\nstatus 422")
+	sh.console("$ grep -oE '(charging|shipping) [a-z]+' shop.log | sort\n" +
+		"charging kettle\ncharging lamp\ncharging toaster\nshipping kettle\nshipping lamp\nshipping toaster")
+	sh.must("kill $(jobs -p); wait")
+}
+
 // runTestOfTheGuide runs the guide's test with the given handler, and returns its output.
 func runTestOfTheGuide(t *testing.T, handler string) (string, error) {
 	t.Helper()
