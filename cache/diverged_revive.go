@@ -20,7 +20,7 @@ func (c *core) wasNeverAcknowledged(t *table, o *divergedEntry) bool {
 	return c.rule.needsQuorum && waited && !o.committed
 }
 
-// wasCompleted reports whether this log has finished or removed the key of o since o was written.
+// wasCompleted reports whether this log has finished or removed the key of o, and the writer of o did not know that.
 func (c *divergedAdopter) wasCompleted(t *table, o *divergedEntry) bool {
 	var last completionRecord
 	switch e := t.peek(t.keyOfDiverged(o)); {
@@ -33,21 +33,34 @@ func (c *divergedAdopter) wasCompleted(t *table, o *divergedEntry) bool {
 		last = completionRecord{e.recordNumber, e.writtenAt}
 	}
 
-	// The completion is later if it has a later time, or was written in a newer term. Equal times are not enough,
-	// because the diverged entry may then be the later write.
-	return last != completionRecord{} && (last.writtenAt > o.writtenAt || c.local.termAt(last.number).Outranks(o.term))
+	// A later time shows that too. Equal times are not enough, because the diverged entry may then be the later write.
+	first, isKnown := c.local.firstRecordUnknownTo(o)
+	return last != completionRecord{} && (last.writtenAt > o.writtenAt || (isKnown && last.number >= first))
+}
+
+// firstRecordUnknownTo returns the record from which the writer of o has surely lacked this log. That is the one behind
+// the fork. Neither times nor epochs show it, because the master of the older term may have stayed. Only if the fork is
+// unknown does the first newer term stand for it.
+func (r *replica) firstRecordUnknownTo(o *divergedEntry) (n uint64, isKnown bool) {
+	if fork := r.forks[o.term]; fork.has(o) && o.originalRecord > fork.lastCommonRecord {
+		return fork.lastCommonRecord + 1, true
+	}
+
+	next := slices.IndexFunc(r.terms, func(s termSpan) bool { return s.term.Outranks(o.term) })
+	if next < 0 {
+		return 0, false
+	}
+	return r.terms[next].firstRecord, true
 }
 
 // mayHaveCompleted reports whether the cluster may have completed the work of the diverged entry o, although nothing
-// shows that any more. This is possible if the key has no entry, the log in memory lacks some records since the term of
-// o, and eviction may have removed a finished entry that is as new as o.
+// shows that any more. This is possible if the key has no entry, the log in memory lacks some records since the fork,
+// and eviction may have removed a finished entry that is as new as o.
 func (c *divergedAdopter) mayHaveCompleted(t *table, o *divergedEntry) bool {
-	next := slices.IndexFunc(c.local.terms, func(s termSpan) bool { return s.term.Outranks(o.term) })
 	if t.peek(t.keyOfDiverged(o)) != nil {
 		return false
 	}
-	hasAllLaterRecords := next >= 0 && c.local.log.HasAllAfter(c.local.terms[next].firstRecord)
-	if hasAllLaterRecords {
+	if first, isKnown := c.local.firstRecordUnknownTo(o); isKnown && c.local.log.HasAllAfter(first-1) {
 		return false
 	}
 

@@ -37,6 +37,9 @@ func (c *divergedAdopter) settleDiverged(t *table, o *divergedEntry) bool {
 	case o.isRemoval && !c.settlesChangesOf(t), c.isSuperseded(o):
 	case !c.settlesChangesOf(t), o.workCompleted:
 		return false
+	case o.inFlight && c.cfg.Format.hasPartPrefix(o.key) && c.wasCompleted(t, o):
+		o.inFlight = false // It stays listed, because the other version of its run can only be compared with it.
+		return false
 	case o.inFlight:
 		c.settleInFlight(t, o)
 		return false
