@@ -145,7 +145,8 @@ func (a *API) matchTimes(f *filter, m *kinds.Entry) (ok bool, missed gaps) {
 		c := test.count(times)
 
 		// A record keeps the first and the last failure, and may have dropped those between them.
-		failsAround := test.hasFailed && c.omits && c.before > 0 && c.after > 0
+		surroundsSpan := c.before > 0 && c.after > 0
+		failsAround := test.hasFailed && c.omits && surroundsSpan
 		mayBeSlowToo := !test.hasFailed && c.omits && c.before+c.after > 0
 		isOutsideSpan := times.BeganMs >= test.upTo || m.Updated < test.from
 		switch {

@@ -42,9 +42,11 @@ func (l *Ledger) saveAttemptEnd(r *reservation, why string) error {
 // unless an earlier master or an earlier call has. The caller holds the store's lock.
 func (l *Ledger) EndInherited(r *record.Record) {
 	m, isStored := r.Stored.(*codec.Envelope)
-	if !isStored || !r.Open || r.Stage() == record.StageDone || r.Attempts == 0 || l.Holds(r.Key) {
+	isOpen := r.Open && r.Attempts > 0 && r.Stage() != record.StageDone
+	if !isStored || !isOpen || l.Holds(r.Key) {
 		return
 	}
+
 	story := codec.StoryOf(r)
 	last := story.Last()
 	if last.Ended != 0 {
@@ -59,8 +61,9 @@ func (l *Ledger) EndInherited(r *record.Record) {
 	r.EncodedStory = codec.EncodeStory(&story)
 	r.Trace.CutOff(last)
 
+	isUncounted := term.IsLatest && r.Kind != record.Parcel && !l.countedInherited[r.Key]
 	isMaster := l.leaseLeft(l.term.Load()) > 0
-	if term.IsLatest && isMaster && r.Kind != record.Parcel && !l.countedInherited[r.Key] {
+	if isMaster && isUncounted {
 		l.countedInherited[r.Key] = true
 		l.countInherited(r, last, m.ListedSteps())
 	}

@@ -34,7 +34,10 @@ func (t *Timing) isOver(attempt uint32) bool { return t.Outcome != "" || t.Attem
 // earlier attempt, and then the newest one, so that the beginning of the last attempt stays whole.
 func (t *Trace) ordinaryTry(name string, attempt uint32) int {
 	tries := make([]int, 0, MaxTimings)
-	longest, firstFailure, lastFailure := -1, -1, -1
+	longest := -1
+	firstFailure := -1
+	lastFailure := -1
+
 	for i := range t.Timings {
 		s := &t.Timings[i]
 		if s.Name != name || !s.isOver(attempt) {

@@ -2,6 +2,7 @@ package runs
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/advice/escape"
@@ -37,7 +38,7 @@ func (e *Event) StepTry() (try record.Try, ok bool) {
 
 // EndsRun reports whether the event ends its run, which an operator may still retry.
 func (e *Event) EndsRun() bool {
-	return e.Type == flowapi.Done || e.Type == flowapi.Failed || e.Type == flowapi.GivenUp || e.Type == flowapi.Cancelled
+	return slices.Contains([]string{flowapi.Done, flowapi.Failed, flowapi.GivenUp, flowapi.Cancelled}, e.Type)
 }
 
 // RunTry returns the try of a run that was started at the time created, and has reached a state at the time at.
