@@ -95,7 +95,8 @@ func TestSlaveWatchesTheMasterDie(t *testing.T) {
 
 	// An attempt whose end is unknown has no duration, and the pause after it has a legend.
 	p.expect(`{
-		const story = shown.story.map((e) => e.type === "interrupted" ? { ...e, time: undefined } : e);
+		const unknown = { interrupted: { time: undefined }, "in-doubt": { tookUs: undefined } };
+		const story = shown.story.map((e) => ({ ...e, ...unknown[e.type] }));
 		drawTrace({ ...shown, story });
 		at("trace-rows").children[1].lastChild.textContent + " " + at("trace-cut").checkVisibility();
 	}`, "unknown true")
