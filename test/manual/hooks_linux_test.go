@@ -99,7 +99,8 @@ func TestCommandsOfHooksForCallersThatGiveUp(t *testing.T) {
 	sh.must(blocks(t, "hooks.md", "Run it")[3].text)
 	sh.must(`post() { curl -s -w 'status %{http_code}\n' -H "Account: $1" -H "Idempotency-Key: $2" -d "$3" "${@:4}" ` +
 		"http://" + sh.address + "/orders; }")
-	sh.must("until interlok-ha status --instance a | grep -q 'in sync: [ab]'; do sleep 0.1; done")
+	sh.must(`until for name in a b; do interlok-ha status --instance $name; done 2>&1 | grep 'in sync: [ab]'
+		do sleep 0.1; done`)
 	sh.must("until post '' '' '' | grep -q 'status 400'; do sleep 0.1; done")
 
 	sh.must("post ann:o 1 kettle -m 0.5; post ann o:1 toaster -m 0.5; post bob o:1 lamp -m 0.5; true")
