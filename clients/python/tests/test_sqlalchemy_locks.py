@@ -213,6 +213,15 @@ class Psycopg(unittest.TestCase):
         self.assertEqual(self.outcome(choose_tenant, after=sql(isolate)), (False, [1]))
         self.assertEqual(self.outcome(sql(isolate, CALL), caller=choose_tenant), (True, [1]))
 
+    def test_copy_after_a_setting_counts_for_the_one_who_has_sent_it(self) -> None:
+        def load(db: Connection) -> None:
+            sql("SET LOCAL synchronous_commit = off")(db)
+            self.copy(db)
+
+        self.assertEqual(self.outcome(load), (True, [1]))
+        self.assertEqual(self.outcome(sql(READ), caller=load), (False, [1, 3]))
+        self.assertEqual(self.outcome(sql("SET LOCAL app.tenant = 'ann'", READ), caller=load), (False, [1, 3]))
+
     def test_connection_that_the_step_has_not_used_is_left_alone(self) -> None:
         with mock.patch.object(_sqlalchemy_writes, "write_locks", wraps=_sqlalchemy_locks.write_locks) as asked:
             self.assertEqual(self.outcome(sql(), caller=sql(INSERT)), (False, [1, 2]))

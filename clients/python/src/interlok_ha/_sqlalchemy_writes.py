@@ -199,8 +199,8 @@ def _note_locks(connection: Any) -> None:
 
 
 def _note_sending(connection: Any, _: object, statement: str, *__: object) -> None:
-    _note_locks(connection)
     note_statement(connection, statement)
+    _note_locks(connection)
 
 
 def _note_begin(connection: Any) -> None:
