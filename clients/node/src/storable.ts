@@ -24,13 +24,15 @@ type CanStore<T, Depth extends unknown[]> = Depth["length"] extends 6
   ? true
   : null extends T // This also holds for any and unknown, and for each type without strictNullChecks.
     ? true
-    : T extends string | number | boolean | void
+    : T extends string | number | boolean | void | symbol // A symbol is usually a brand, which only the type has.
       ? true
-      : T extends bigint | symbol | Function
-        ? false
-        : true extends IsPartRefused<T, [...Depth, unknown]>
+      : [Extract<string | number | boolean, T>] extends [never] // Object, String and the like admit plain values.
+        ? T extends bigint | Function
           ? false
-          : true;
+          : true extends IsPartRefused<T, [...Depth, unknown]>
+            ? false
+            : true
+        : true;
 
 /** Includes true if the items of an array are refused, or one of the fields of an object. */
 type IsPartRefused<T, Depth extends unknown[]> = T extends readonly (infer Item)[]

@@ -49,6 +49,8 @@ export async function accepted(): Promise<string> {
   await effect("json", returning<Json>());
   await effect("record", returning<Record<string, unknown>>());
   await effect("brand", returning<{ id: string & { brand: "order" } }>());
+  await effect("brand of a row", returning<{ id: string } & { readonly brand: unique symbol }>());
+  await effect("wrappers", returning<{ meta: Object; name: String; count: Number; isPaid: Boolean }>());
   await effect("nullable", returning<{ deletedAt: Date | null; paidAt?: Date; at: Date | string }>());
   return (await effect("inferred", async ({ key }) => ({ key }))).key;
 }
