@@ -21,6 +21,9 @@ import (
 // guardWord is the argument that makes a process a guard.
 const guardWord = "guard"
 
+// cannotExecute is the wait status for a command that has not started. A shell also exits with 126 then.
+const cannotExecute = 126 << 8
+
 var errGuardLost = errors.New("its keeper process has ended without a result")
 
 // startGuard starts a command under a guard. The guard writes the command's wait status to conn. It kills what is left
@@ -69,7 +72,8 @@ func guardMain(args, environ []string) int {
 	signal.Notify(childEnded, unix.SIGCHLD)
 	unix.CloseOnExec(fdNodeConn)
 
-	k := &keeper{}
+	conn := os.NewFile(fdNodeConn, "instance")
+	k := &keeper{status: cannotExecute}
 	k.poll[2].Fd = -1
 	err := BecomeSubreaper()
 	if err == nil {
@@ -77,10 +81,8 @@ func guardMain(args, environ []string) int {
 	}
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "interlok-ha: %v\n", startError(args[0], err))
-		return 126
 	}
 
-	conn := os.NewFile(fdNodeConn, "instance")
 	report := sync.OnceFunc(func() { _ = binary.Write(conn, binary.NativeEndian, k.status) })
 	instanceEnded := make(chan struct{})
 	go func() {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -58,6 +59,18 @@ func TestNotificationReportsHowItHasEnded(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("the error of %q is %v, want %q", script, err, want)
 		}
+	}
+}
+
+func TestNotificationWithoutAnInterpreterLineDoesNotBlameItsGuard(t *testing.T) {
+	script := filepath.Join(t.TempDir(), "notify")
+	if err := os.WriteFile(script, []byte("true\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+
+	err := Notify(t.Context(), time.Hour, []string{script}, os.Environ())
+	if want := `exit status 126: "interlok-ha: cannot start`; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("the error is %v, want %q", err, want)
 	}
 }
 
