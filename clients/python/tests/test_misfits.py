@@ -187,8 +187,8 @@ class Misfits(unittest.TestCase):
             db.execute(text("INSERT INTO payouts VALUES (:iban)"), {"iban": "secret"})
 
         wrapped = ha.Permanent(f"cannot book: {raised.exception}")
-        wrapped.__cause__ = raised.exception
-        for error in raised.exception, wrapped:
+        pending = exc.PendingRollbackError(f"Original exception was: {raised.exception}")  # as a session words it
+        for error in raised.exception, wrapped, pending:
             with self.assertLogs("interlok_ha"):
                 stored = failure(error, {})["error"]
             self.assertRegex(stored, "(?s)no such table.*INSERT INTO payouts")

@@ -1,11 +1,9 @@
 """How an exception of the user's code is logged and stored."""
 
-import copy
 import logging
 import os
-import sys
+import re
 import traceback
-from typing import Any
 
 from ._attempt import current
 from ._errors import Cancelled, Permanent, Suspended, log
@@ -15,11 +13,14 @@ from ._socket import Json
 
 MAX_ERROR = 4 << 10
 
+# SQLAlchemy lists the parameters of a failed statement. Later errors of its session quote that text without a cause.
+_PARAMETERS = re.compile(r"\n\[parameters: .*?(?=\n\(Background on this error|\Z)", re.DOTALL)
+
 
 def failure(e: BaseException, task: Json, slot: str = "") -> Json:
     """Log an exception of a step or of the workflow's function, and return its report."""
     try:
-        said = _without_parameters(e)
+        said = _PARAMETERS.sub("", str(e))
     except Exception:  # its method __str__ is faulty, and the error must be reported all the same
         said = traceback.format_exception_only(e)[0].strip()
     text, place = said or type(e).__name__, ""
@@ -39,20 +40,6 @@ def failure(e: BaseException, task: Json, slot: str = "") -> Json:
     if ms := pause_ms(e):
         report["ms"] = ms
     return report
-
-
-def _without_parameters(e: BaseException) -> str:
-    """Return the text of an exception. If it is or quotes an error of SQLAlchemy, leave the parameters out."""
-    text, seen = str(e), set[int]()
-    cause: Any = e
-    while cause is not None and id(cause) not in seen:
-        seen.add(id(cause))
-        if isinstance(cause, getattr(sys.modules.get("sqlalchemy.exc"), "StatementError", ())):
-            hidden: Any = copy.copy(cause)  # The program may still use its exception.
-            hidden.hide_parameters = True
-            text = text.replace(str(cause), str(hidden))
-        cause = cause.__cause__ or cause.__context__
-    return text
 
 
 def _cut(text: str, size: int) -> str:
