@@ -180,10 +180,6 @@ type withValues struct {
 	values context.Context
 }
 
-// Value falls back on the embedded context, in which context.Cause finds the cause.
-func (c withValues) Value(key any) any {
-	if value := c.values.Value(key); value != nil {
-		return value
-	}
-	return c.Context.Value(key)
-}
+// Value does not fall back on the embedded context, from which the other one is derived. That would double the time of
+// a lookup whenever a record is produced again.
+func (c withValues) Value(key any) any { return c.values.Value(key) }

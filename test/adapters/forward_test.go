@@ -379,3 +379,16 @@ func TestErrorOfARejectedCopyNamesItsTopicAndTheRemedy(t *testing.T) {
 		})
 	})
 }
+
+// A lookup that visited the earlier contexts twice would double its time with each produce, and never end.
+func TestRecordCanBeProducedAgainAndAgainBesideKotel(t *testing.T) {
+	r := newRelay(t, nil)
+	ours, err := franz.NewHook(r.profiler.Producer("publish"))
+	r.check(err)
+
+	cl := r.client(kgo.WithHooks(ours, kotel.NewTracer()))
+	beat := &kgo.Record{Topic: "invoices", Context: t.Context()} // A consumed record has a context too.
+	for range 64 {
+		r.check(cl.ProduceSync(t.Context(), beat).FirstErr())
+	}
+}
