@@ -83,7 +83,9 @@ func (d *Deliveries) checkBegin(request admin.DeliveryBegin) error {
 	}
 
 	if cause := request.ContentError; cause != "" {
-		d.notify(&call.Mistake{Kind: call.InvalidContent, Workflow: request.Workflow, Message: request.ID, Cause: cause})
+		d.notify(&call.Mistake{
+			Kind: call.InvalidContent, Workflow: request.Workflow, Message: request.ID, Cause: cause,
+		})
 		return admin.Usage("the program cannot send the content of the message", "")
 	}
 	return nil
