@@ -85,9 +85,13 @@ func (x *timeIndex) estimate(workflow string, test *timeTest) (e estimate) {
 
 	e.exact = x.firstEnd >= test.from && x.lastEnd < test.upTo
 	for _, s := range x.steps {
+		if !isWanted[s.name] {
+			continue
+		}
+
 		hasOutcome := s.hasFailed || !test.hasFailed
 		mayMeet := mayEndInSpan && s.longestUs >= test.leastUs && hasOutcome
-		if isWanted[s.name] && (mayMeet || s.isOpen) {
+		if mayMeet || s.isOpen {
 			e.places = append(e.places, s.place)
 			e.rank = max(e.rank, s.longestUs)
 			e.exact = e.exact && !s.isOpen
