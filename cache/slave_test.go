@@ -112,6 +112,7 @@ func TestSlaveDialsAgainAtOnceOnlyAfterALongStream(t *testing.T) {
 func TestSlaveReportsTheDeathNoticeOfItsMaster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		want := Obituary{Instance: followedTerm.Instance, Secret: [32]byte{7}, Age: time.Millisecond}
+		want.LastList = Pos{Epoch: 3, N: 17}
 		notice, err := binary.Append([]byte("ILHO"), binary.BigEndian, want)
 		if err != nil {
 			t.Fatal(err)

@@ -456,6 +456,9 @@ func TestTakeoverFromASilentMaster(t *testing.T) {
 			w, n, m := slaveWithMaster(t, promoteWait(tt.set))
 			w.slave(low).p.Log = pos(7, tt.peerHas)
 			n.inStep(pos(7, 5), w.now)
+			if tt.outOfSync > 0 {
+				m.p.Log = pos(7, 6) // The master has written a list without this slave.
+			}
 			m.live = true
 			w.run(tt.outOfSync)
 			m.live = false

@@ -53,6 +53,8 @@ type Node struct {
 	lacksName bool                 // whether it votes in a container without failover.name and failover.cluster.id
 	// deathSecret proves that a report of this process's death is genuine. Heartbeats contain only its hash.
 	deathSecret [32]byte
+	// deathNote proves which slaves were in sync at that death. It is nil with a quorum, and without such reports.
+	deathNote *workload.Note
 
 	// These parts elect the master.
 	protocol    protocol.Protocol // the rules in use: elections, or Interlok's protocol 3.3

@@ -81,5 +81,6 @@ func (r *Replica) ReportDeath(o cache.Obituary) {
 	r.tell(election.Died{
 		Obituary: heartbeat.Obituary{Instance: heartbeat.InstanceID(o.Instance), Secret: o.Secret},
 		At:       r.cacheCfg.Now() - o.Age,
+		LastList: heartbeat.LogPos(o.LastList),
 	})
 }

@@ -21,10 +21,9 @@ func TestMain(m *testing.M) {
 // soon bounds what should happen at once, on a machine that is busy.
 const soon = time.Minute
 
-// patient sets a long socket timeout, so that a busy machine does not break a test of a takeover. Without a quorum, a
-// successor trusts its copy of the cache only if it has heard from the master recently. With the default timeout, a
-// stall of 60 ms can end that trust. The successor then waits for a lease after a crash, or reports a possible loss
-// after a handover.
+// patient sets a long socket timeout, so that a busy machine does not break a test of a takeover. Under protocol 3.3,
+// a successor trusts its copy of the cache only if it has heard from the master recently. With the default timeout, a
+// stall of 100 ms can end that trust, and the successor then reports a possible loss.
 const patient = "failover.cache.socket.timeout=2000"
 
 // count is small by default and full with -full.

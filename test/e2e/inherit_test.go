@@ -24,7 +24,7 @@ func TestAdviceWithoutQuorum(t *testing.T) {
 	}
 
 	t.Run("elections", func(t *testing.T) {
-		checkAdvice(t, lab.New(t, "failover.delay=100", "failover.retries=30", patient))
+		checkAdvice(t, lab.New(t, "failover.delay=100", "failover.retries=30"))
 	})
 	t.Run("positions", func(t *testing.T) {
 		checkAdvice(t, lab.NewPings(t, false, append([]string{patient}, pings...)...))

@@ -38,7 +38,7 @@ func waits(t *testing.T, all ...*lab.Instance) {
 // one, which has started long ago, goes on at once.
 func TestWarmStandby(t *testing.T) {
 	t.Parallel()
-	c := lab.New(t, warm, patient)
+	c := lab.New(t, warm)
 	for _, name := range []string{"a", "b", "c"} {
 		c.Start(name, slowWorker(c, "4")...)
 	}

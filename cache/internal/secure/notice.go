@@ -18,13 +18,17 @@ type DeathNotice struct {
 	Instance [16]byte
 	Secret   [32]byte
 	Age      time.Duration
+	// LastList is zero if the notice ends before it.
+	LastList struct{ Epoch, N uint64 }
 }
 
 // ReadDeathNotice reads a [DeathNotice].
 func ReadDeathNotice(r io.Reader) (DeathNotice, error) {
 	var sent struct {
-		Magic [len(noticeMagic)]byte
-		DeathNotice
+		Magic    [len(noticeMagic)]byte
+		Instance [16]byte
+		Secret   [32]byte
+		Age      time.Duration
 	}
 	if err := binary.Read(r, binary.BigEndian, &sent); err != nil {
 		return DeathNotice{}, fmt.Errorf("cannot read the death notice of an instance: %w", err)
@@ -32,7 +36,10 @@ func ReadDeathNotice(r io.Reader) (DeathNotice, error) {
 	if string(sent.Magic[:]) != noticeMagic || sent.Age < 0 {
 		return DeathNotice{}, fmt.Errorf("cannot read the death notice of an instance: %w", frame.ErrMalformed)
 	}
-	return sent.DeathNotice, nil
+
+	notice := DeathNotice{Instance: sent.Instance, Secret: sent.Secret, Age: sent.Age}
+	_ = binary.Read(r, binary.BigEndian, &notice.LastList) // After an error it stays zero, which proves nothing.
+	return notice, nil
 }
 
 // DeadError means that an instance is dead, and its keeper has answered in its place.

@@ -115,8 +115,10 @@ func (c *cluster) crash(m *machine, how death, dying time.Duration) {
 		c.tell(nil, "%s is killed", m.name)
 	}
 	c.openGapUnlessSettled()
+	synctest.Wait()
+	lastList := *c.processOf(m).lastList.Load() // The goroutines of a killed process go on, and would change it.
 	if p := c.kill(m, how); how == killProcess {
-		p.startKeeper()
+		p.startKeeper(lastList)
 	}
 
 	time.Sleep(lease/2 + upTo(c.rng, 4*lease))

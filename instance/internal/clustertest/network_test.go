@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/listen"
 	"github.com/interlok-ha/interlok-ha/test/cachetest"
@@ -79,7 +80,7 @@ func (s *heartbeatSocket) receive() {
 }
 
 // startKeeper answers on the cache's port of a process that has just died, with the notice of PROTOCOL.md §10.1.
-func (p *process) startKeeper() {
+func (p *process) startKeeper(lastList cache.Pos) {
 	listener, _, err := p.fabric.Host(p.machine.name).Listen(p.cache.Addr())
 	p.must(err)
 
@@ -93,6 +94,7 @@ func (p *process) startKeeper() {
 
 			notice := append(append([]byte("ILHO"), p.id[:]...), p.secret[:]...)
 			notice = binary.BigEndian.AppendUint64(notice, uint64(time.Since(died)))
+			notice = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(notice, lastList.Epoch), lastList.N)
 			_, _ = conn.Write(notice) // The peer may have gone.
 			time.AfterFunc(lease, func() { _ = conn.Close() })
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
@@ -43,6 +44,8 @@ type process struct {
 	machine *machine
 	id      heartbeat.InstanceID
 	secret  [32]byte
+	// lastList is the note that the process leaves for its keeper.
+	lastList atomic.Pointer[cache.Pos]
 
 	// ctx ends with the process, and leads the calls of package flow to its engine.
 	ctx   context.Context
@@ -90,6 +93,7 @@ func (c *cluster) start(m *machine) {
 	p := &process{cluster: c, machine: m}
 	p.id = heartbeat.InstanceID{byte(c.rng.Uint32()), byte(m.starts), m.name[0]}
 	p.secret = [32]byte{1, p.id[0]}
+	p.lastList.Store(new(cache.Pos))
 	network := c.fabric.Host(m.name)
 	heartbeats := p.openHeartbeats(network)
 	p.openReplica(network, heartbeats)
@@ -125,6 +129,7 @@ func (p *process) openReplica(network *cachetest.Host, heartbeats *heartbeatSock
 		Dir:          p.cacheDir(p.machine),
 		Durable:      true,
 		Quorum:       p.quorum > 0,
+		NoteList:     func(at cache.Pos) { p.lastList.Store(&at) },
 		OnEvent:      p.observeCache,
 		Network:      queueingHost{network},
 		Now:          p.now,
@@ -148,6 +153,7 @@ func (p *process) openReplica(network *cachetest.Host, heartbeats *heartbeatSock
 			Command:      true,
 			HandoverWait: 5 * time.Second,
 			ObitHash:     heartbeat.ObituaryHash(p.id, p.secret),
+			FormerPeers:  p.formerPeers(),
 			Seed:         p.rng.Uint64(),
 			Off:          p.rulesOff,
 		},
@@ -160,6 +166,16 @@ func (p *process) openReplica(network *cachetest.Host, heartbeats *heartbeatSock
 		Aim:     func(command string) string { return command },
 	})
 	p.must(err)
+}
+
+// formerPeers returns the names of the other machines, if this one has run before.
+func (p *process) formerPeers() (names []string) {
+	for _, m := range p.others(p.machine) {
+		if p.machine.starts > 0 {
+			names = append(names, m.name)
+		}
+	}
+	return names
 }
 
 func (p *process) openService() *profiler.Profiler {

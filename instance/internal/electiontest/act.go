@@ -257,10 +257,19 @@ func (s *sim) prove(dead *node) {
 		return
 	}
 	s.chk.proved[dead.id] = true
+
+	diedAt := dead.diedAt
+	if s.sc.Lacks&LackDeathTime != 0 {
+		diedAt = dead.c.fedAt
+	}
 	for _, n := range s.nodes {
 		if n != dead && n.up && !s.cut[dead.i][n.i] {
-			s.push(item{at: s.now + s.upTo(5*time.Millisecond), kind: itemInput, node: n.i, boot: n.boot,
-				input: election.Died{Obituary: heartbeat.Obituary{Instance: dead.id, Secret: dead.secret}, At: n.trueToLocal(dead.diedAt)}})
+			notice := election.Died{
+				Obituary: heartbeat.Obituary{Instance: dead.id, Secret: dead.secret},
+				At:       n.trueToLocal(diedAt),
+				LastList: dead.c.lastList,
+			}
+			s.push(item{at: s.now + s.upTo(5*time.Millisecond), kind: itemInput, node: n.i, boot: n.boot, input: notice})
 		}
 	}
 }

@@ -110,6 +110,9 @@ type copyOf struct {
 	source *node            // who delivers one to a barrier
 	dials  uint64           // numbers the attempts
 
+	lastList heartbeat.LogPos // the note for its keeper; see election.Died
+	fedAt    time.Duration    // when it last fed its slaves, in true time
+
 	intact  bool // it has all that its votes were counted for
 	syncing bool // a write to the disk is under way
 	tally   tally
@@ -126,6 +129,7 @@ type member struct {
 	id      heartbeat.InstanceID
 	counted uint64 // the last record for which its votes count
 
+	listed   bool // the last list in the log names it; only a master without a quorum writes lists
 	unlisted bool // This is set only in a frame, and says that the master lists no slave as surely in sync.
 }
 
@@ -199,6 +203,7 @@ func (n *node) cacheDoes(e election.Event) {
 		for i := range c.member {
 			c.member[i].in, c.member[i].acked = false, 0
 			c.member[i].counted = 0
+			c.member[i].listed = false
 		}
 		c.opened = c.log.pos()
 		first := c.log.end + 1
@@ -226,10 +231,11 @@ func (n *node) cacheDoes(e election.Event) {
 			}
 		}
 		n.trySeal()
-	case election.EventSealed:
+	case election.EventSealed, election.EventLost:
 		c.reigns = false
-	case election.EventLost:
-		c.reigns = false
+		if n.s.sc.Lacks&LackVoidList == 0 {
+			c.lastList = heartbeat.LogPos{}
+		}
 	case election.EventMaster:
 		n.follows(e)
 	}
@@ -239,6 +245,23 @@ func (n *node) cacheDoes(e election.Event) {
 func (n *node) put() {
 	n.c.log.put(n.id, n.c.epoch)
 	n.s.chk.checkSeals(n, n.c.log.pos())
+}
+
+// setInSync changes whether a slave is in sync. Without a quorum that is a record, and a note for the keeper.
+func (n *node) setInSync(m *member, in bool) {
+	c := &n.c
+	m.in = in
+	if n.s.sc.Quorum > 0 || n.s.sc.Cache != CacheSync {
+		return
+	}
+
+	if !c.ended {
+		n.put()
+		m.listed = in
+	}
+	if !c.ended || n.s.sc.Lacks&LackSealedList == 0 {
+		c.lastList = c.log.pos()
+	}
 }
 
 // cacheTick writes a record and feeds the slaves, again and again.
@@ -252,9 +275,10 @@ func (n *node) cacheTick(run uint64) {
 		n.put()
 	}
 	n.sync()
+	c.fedAt = s.now
 	for i := range c.member {
 		if m := &c.member[i]; m.in && n.local()-m.at > s.socketTimeout() {
-			m.in = false
+			n.setInSync(m, false)
 		}
 	}
 	n.tryAck()
@@ -262,6 +286,7 @@ func (n *node) cacheTick(run uint64) {
 		if m := c.member[i]; m.boot > 0 {
 			log, epoch, boot := c.log, c.epoch, n.boot
 			m.unlisted = c.tally.unlistedAt > 0 && s.sc.Lacks&LackUnlist == 0
+			m.unlisted = m.unlisted || (s.sc.Quorum == 0 && !m.listed)
 			s.stream(n, o, func() { o.frame(n, boot, m, epoch, log) })
 		}
 	}
@@ -349,7 +374,9 @@ func (n *node) ack(from *node, boot int, epoch uint64, ack member) {
 	}
 	m.at, m.stamp, m.acked = n.local(), ack.stamp, max(m.acked, ack.acked)
 	m.counted = max(m.counted, ack.counted)
-	m.in = m.in || m.acked >= c.log.end
+	if !m.in && m.acked >= c.log.end {
+		n.setInSync(m, true)
+	}
 	n.tryAck()
 	n.trySeal()
 }
@@ -482,6 +509,9 @@ func (n *node) follows(e election.Event) {
 	c.to = n.s.nodes[nodeAt(e.Addr)]
 	c.toID = e.Peer
 	c.open = false
+	if n.s.sc.Quorum == 0 {
+		c.sure = 0
+	}
 	c.took = heartbeat.LogPos{}
 	n.dial()
 }
@@ -507,6 +537,9 @@ func (n *node) dial() {
 			n.step(election.Refused{Peer: id})
 		case to.id == id && !to.frozen && !s.cut[n.i][to.i] && !s.cut[to.i][n.i]:
 			c.open, c.heard, c.took = true, n.local(), heartbeat.LogPos{}
+			if to.c.reigns && to.c.member[n.i].listed {
+				to.setInSync(&to.c.member[n.i], false)
+			}
 			to.c.member[n.i] = member{boot: n.boot, id: n.id}
 			n.step(election.Stream{Peer: id, Open: true})
 		}

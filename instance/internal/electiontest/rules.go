@@ -9,16 +9,19 @@ import (
 )
 
 // Lack is a set of the things around the machine that a scenario can do without.
-type Lack uint8
+type Lack uint16
 
 // What the machine relies on and cannot do itself.
 const (
-	LackMemory   Lack = 1 << iota // the disk: each restart is one without memory
-	LackKeeper                    // the keeper: the work runs on when the guard ran out
-	LackPullSeal                  // a copy that was pulled from takes older frames on
-	LackSync                      // a durable node's votes count for records that it has not synced
-	LackOwnTerm                   // a master commits records of earlier terms by counting their copies
-	LackUnlist                    // slaves are surely in sync although the master commits without them
+	LackMemory     Lack = 1 << iota // the disk: each restart is one without memory
+	LackKeeper                      // the keeper: the work runs on when the guard ran out
+	LackPullSeal                    // a copy that was pulled from takes older frames on
+	LackSync                        // a durable node's votes count for records that it has not synced
+	LackOwnTerm                     // a master commits records of earlier terms by counting their copies
+	LackUnlist                      // slaves are surely in sync although the master commits without them
+	LackSealedList                  // a master with a sealed log leaves its keeper no note when it drops a slave
+	LackVoidList                    // a master that steps down leaves its last note with its keeper
+	LackDeathTime                   // the notice of a death has the time at which the process last ran, and so hides a freeze
 )
 
 // rule names one thing that can be switched off.
@@ -101,6 +104,9 @@ var rules = []namedRule{
 	{name: "sync", lack: LackSync},
 	{name: "own-term", lack: LackOwnTerm},
 	{name: "unlist", lack: LackUnlist},
+	{name: "sealed-list", lack: LackSealedList},
+	{name: "void-list", lack: LackVoidList},
+	{name: "death-time", lack: LackDeathTime},
 }
 
 func findRule(name string) (namedRule, error) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/service/workload"
 )
 
 // The keeper of a program with a function sends the notice when that program has died.
@@ -22,9 +23,11 @@ func TestEarlyKeeper(t *testing.T) {
 		s := &config.Settings{Election: config.Election{Delay: time.Second, Retries: 60}}
 		listener := func() (*os.File, error) { return os.NewFile(3, "listener"), nil }
 		cfg := &Config{Settings: s, ID: id, Secret: secret, Listener: listener, Lock: os.Stdin}
+		cfg.Note = workload.NewNote()
 		if _, err := startEarlyKeeper(cfg); err != nil {
 			t.Fatal(err)
 		}
+		cfg.Note.Set(7, 8)
 		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
 	}
 	listener, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
@@ -47,7 +50,9 @@ func TestEarlyKeeper(t *testing.T) {
 	_ = cmd.Run() // it kills itself
 	_ = conn.SetDeadline(time.Now().Add(time.Minute))
 	notice, err := io.ReadAll(conn)
-	if want := slices.Concat([]byte("ILHO"), id[:], secret[:]); len(notice) != 60 || !bytes.HasPrefix(notice, want) {
+	start := slices.Concat([]byte("ILHO"), id[:], secret[:])
+	note := []byte{7: 7, 15: 8}
+	if len(notice) != 76 || !bytes.HasPrefix(notice, start) || !bytes.HasSuffix(notice, note) {
 		t.Errorf("the notice is %x, %v; the program ended with %v", notice, err, cmd.ProcessState)
 	}
 }

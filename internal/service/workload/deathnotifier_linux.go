@@ -146,7 +146,7 @@ func (h *deathNotifier) release() int {
 		watch = -1
 	}
 
-	for fd := fdNode + 1; fd <= fdNode+h.held; fd++ {
+	for fd := fdNote + 1; fd <= fdNote+h.held; fd++ {
 		if watch >= 0 {
 			// Add the watch before closing the file, so that no write is missed.
 			_, _ = unix.InotifyAddWatch(watch, "/proc/self/fd/"+strconv.Itoa(fd), unix.IN_MODIFY)
@@ -165,6 +165,11 @@ func (h *deathNotifier) notifyPeer() bool {
 	}
 
 	notice := binary.BigEndian.AppendUint64(append([]byte("ILHO"), h.deathProof[:]...), uint64(boottime.Now()-h.died))
+	var note [noteSize]byte
+	if size, _ := unix.Pread(fdNote, note[:], 0); size == noteSize { // The read fails if the instance had no note.
+		notice = append(notice, note[:]...)
+	}
+
 	// The write does not block, because the send buffer is empty. If the peer is gone, the error does not matter.
 	_, _ = unix.Write(fd, notice)
 	_ = unix.Shutdown(fd, unix.SHUT_WR)

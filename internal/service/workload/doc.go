@@ -25,10 +25,11 @@
 // [Config.Obituary] the keeper has a copy of the node's listening socket, a pidfd of the node, and a
 // secret whose hash the node's peers know. The keeper waits until no descendant is left and the node's
 // process has ended. A closed socket is not enough, because the node may live on without it. Then the
-// keeper accepts connections in the node's place, and sends 60 bytes, big endian, on each:
+// keeper accepts connections in the node's place, and sends these bytes, big endian, on each. The last
+// field is left out without a [Note].
 //
-//	0        4          20       52    60
-//	| "ILHO" | instance | secret | age |
+//	0        4          20       52    60     76
+//	| "ILHO" | instance | secret | age | note |
 //
 // After these bytes the keeper closes its side of the connection for writing. The age is the time in
 // nanoseconds since the keeper noticed the end of the node's process. A peer that receives the secret

@@ -23,9 +23,10 @@ import (
 const (
 	fdNodeConn = 3 // socket to the instance
 
-	// The next two descriptors are passed only if the keeper has to announce the instance's death.
+	// The next three descriptors are passed only if the keeper has to announce the instance's death.
 	fdListener = 4 // the instance's listening TCP socket
 	fdNode     = 5 // pidfd of the instance's process
+	fdNote     = 6 // Obituary.Note
 
 	// After these come the instance's lock files (Config.HoldFiles), and then the files for COMMAND.
 )

@@ -27,7 +27,7 @@ var (
 	testSecret   = [32]byte{0: 0xb1, 1: 0xee, 2: 0xee, 3: 0xee, 4: 0xee, 31: 0xb2}
 )
 
-const obituarySize = 4 + deathProofSize + 8
+const obituarySize = 4 + deathProofSize + 8 + noteSize
 
 const testLinger = time.Minute // no test waits for it
 
@@ -51,6 +51,8 @@ func testMortal(how, lock string) {
 		Env: os.Environ(), Stdout: os.Stdout, Stderr: os.Stderr, HoldFiles: []*os.File{held},
 		Obituary: &Obituary{Listener: copied, Instance: testInstance, Secret: testSecret, Linger: testLinger},
 	}
+	cfg.Obituary.Note = NewNote()
+	cfg.Obituary.Note.Set(7, 8)
 	reign := Reign{Epoch: 1, ID: testInstance}
 	fmt.Println("port", l.Addr().(*net.TCPAddr).Port)
 	var p *Process
@@ -241,8 +243,8 @@ func hear(c net.Conn) (age time.Duration, err error) {
 		return 0, fmt.Errorf("read the obituary: %w", err)
 	}
 	want := append(append([]byte("ILHO"), testInstance[:]...), testSecret[:]...)
-	if !bytes.Equal(b[:52], want) {
-		return 0, fmt.Errorf("heard % x, want % x and an age", b, want)
+	if note := []byte{7: 7, 15: 8}; !bytes.Equal(b[:52], want) || !bytes.Equal(b[60:], note) {
+		return 0, fmt.Errorf("heard % x, want % x, an age and % x", b, want, note)
 	}
 	return time.Duration(binary.BigEndian.Uint64(b[52:])), nil
 }

@@ -19,6 +19,8 @@ type Obituary struct {
 	// has died.
 	Instance [16]byte
 	Secret   [32]byte
+	// Note is appended to each notice. It may be nil.
+	Note *Note
 	// Linger limits two periods in the keeper process: the wait for the instance to exit once its connection
 	// has closed, and then the announcement of its death.
 	Linger time.Duration

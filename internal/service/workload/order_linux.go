@@ -40,7 +40,7 @@ type order struct {
 // firstCommandFD returns the first of the keeper's file descriptors that are meant for COMMAND.
 func (o order) firstCommandFD() int {
 	if o.Linger > 0 {
-		return fdNode + 1 + o.Held
+		return fdNote + 1 + o.Held
 	}
 	return fdNodeConn + 1 + o.Held
 }

@@ -83,7 +83,7 @@ func (p *Process) startKeeper(path string, conn, self *os.File) (*os.Process, er
 	}
 	if self != nil {
 		o.Linger = p.cfg.Obituary.Linger
-		files = append(files, p.cfg.Obituary.Listener, self)
+		files = append(files, p.cfg.Obituary.Listener, self, p.cfg.Obituary.Note.FileOr(self))
 	}
 	files = append(files, p.cfg.HoldFiles...)
 	if !p.bare() {

@@ -34,3 +34,6 @@ func BecomeSubreaper() error { return ErrUnsupported }
 
 // ForkElsewhere does nothing.
 func ForkElsewhere() error { return nil }
+
+// NewNote returns nil, because there is no keeper to read a note.
+func NewNote() *Note { return nil }
