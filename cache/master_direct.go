@@ -66,8 +66,12 @@ func (f *follower) nextDirectFrame() outFrame {
 	if out.kind == 0 || f.needsCommitPing() {
 		f.wakeSender()
 	}
-	if out.kind != 0 && f.unackedSince == 0 {
-		f.unackedSince = c.uptime()
+	if out.kind != 0 {
+		f.expectAck()
+	}
+	if f.pingsRarely { // A ping has to bring the slave the new commit point.
+		f.pingsRarely = false
+		f.schedulePing(out.kind)
 	}
 
 	// Any record that this frame lacks wakes the sender.

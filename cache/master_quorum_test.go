@@ -162,6 +162,7 @@ func TestCommitWaitsUntilTheSlavesKnowThatTheyAreUnlisted(t *testing.T) {
 func TestLastSlaveInSyncIsListedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newThreeCopies(t, votingFromDisk)
+		c.slow.expectAck()
 		time.Sleep(steppedTimeout + time.Millisecond)
 		c.ackAll(c.quick)
 		c.dropSilentSlaves()

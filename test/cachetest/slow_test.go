@@ -78,9 +78,9 @@ func TestSlaveThatFreezesWithinAFrameLosesItsStream(t *testing.T) {
 		}
 
 		l.Stall(at[2])
-		time.Sleep(3400 * time.Millisecond)
+		time.Sleep(4500 * time.Millisecond)
 		if !at[0].saw(cache.EventBroken) {
-			l.Fail("the stream is open 3.4 s after the freeze, want it closed")
+			l.Fail("the stream is open 4.5 s after the freeze, want it closed")
 		}
 	})
 }

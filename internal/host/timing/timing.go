@@ -23,3 +23,11 @@ func SleepOrWake(ctx context.Context, wake <-chan struct{}, d time.Duration) boo
 // Jitter returns a random duration from d to 1.5 d, so that instances which start together do not act at the same
 // times.
 func Jitter(d time.Duration) time.Duration { return d + rand.N(d/2+1) }
+
+// UntilTick returns the time until the next multiple of every on the wall clock. Loops that wait for it run at the same
+// moments, so that an idle process wakes once for all of them. A tick that is less than a tenth of every away is
+// skipped, because a timer can fire just before the wall clock has reached its tick.
+func UntilTick(every time.Duration) time.Duration {
+	now := time.Now()
+	return now.Add(every / 10).Truncate(every).Add(every).Sub(now)
+}
