@@ -211,7 +211,7 @@ func (c *cluster) report() {
 }
 
 // knownFaults are the kinds of findings that a pair still causes.
-var knownFaults = []findingKind{repeatUnnamed, lossUnnamed, falseAlarm, falseWarning}
+var knownFaults = []findingKind{repeatUnnamed, lossUnnamed, falseAlarm}
 
 var strict = flag.Bool("strict", false, "fail for the known faults too")
 

@@ -71,13 +71,17 @@ const (
 	killMachine
 )
 
-// kill ends the process of a machine at once, if there is one, and returns it.
-func (c *cluster) kill(m *machine, how death) *process {
+// kill ends the process of a machine at once, if there is one.
+func (c *cluster) kill(m *machine, how death) { c.killSlowly(m, how, 0) }
+
+// killSlowly is like kill, but the sockets of the process stay open and silent for the given time, in which the kernel
+// frees its memory.
+func (c *cluster) killSlowly(m *machine, how death, dying time.Duration) {
 	synctest.Wait()
 	p := c.processOf(m)
 	if p == nil {
 		c.fabric.Kill(m.name)
-		return nil
+		return
 	}
 
 	// The next process gets a copy of the disk, because the goroutines of this one go on for a moment.
@@ -89,6 +93,11 @@ func (c *cluster) kill(m *machine, how death) *process {
 	m.votes = votes
 
 	c.locked(func() { m.process = nil })
+	if dying > 0 {
+		c.fabric.Stall(m.name)
+		time.Sleep(dying)
+	}
+
 	if how == killMachine {
 		c.fabric.Off(m.name)
 	} else {
@@ -97,27 +106,22 @@ func (c *cluster) kill(m *machine, how death) *process {
 	p.end()
 	p.engine.End()
 	p.ledger.End()
-	return p
 }
 
-// crash kills the process of a machine after it has stood still for the given time, and starts it again later.
+// crash kills the process of a machine, which takes the given time to end, and starts it again later.
 func (c *cluster) crash(m *machine, how death, dying time.Duration) {
-	if dying > 0 {
-		c.tell(nil, "%s stands still for %v, while its process ends", m.name, dying)
-		c.freeze(m)
-		time.Sleep(dying)
-	}
-
 	if how == killMachine {
 		c.tell(nil, "the machine %s dies", m.name)
 		c.locked(func() { c.gap.hasUnprovedDeath = true })
 	} else {
-		c.tell(nil, "%s is killed", m.name)
+		c.tell(nil, "%s is killed, and takes %v to end", m.name, dying)
 	}
 	c.openGapUnlessSettled()
 	synctest.Wait()
-	lastList := *c.processOf(m).lastList.Load() // The goroutines of a killed process go on, and would change it.
-	if p := c.kill(m, how); how == killProcess {
+	p := c.processOf(m)
+	lastList := *p.lastList.Load() // The goroutines of a killed process go on, and would change it.
+	c.killSlowly(m, how, dying)
+	if how == killProcess {
 		p.startKeeper(lastList)
 	}
 
