@@ -21,7 +21,7 @@ type Config struct {
 	// Sources returns the cache's epoch for a term that is about to begin, and the caches from which to fetch missing
 	// records. By default these are the event's own. Protocol 3.3 needs it, because its events have neither.
 	Sources func(election.Event) (epoch uint64, caches []netip.AddrPort)
-	// Screen, if it is not nil, sees each event of the cache first. The election gets the event only if it returns true.
+	// Screen may be nil. It sees each event of the cache first, and the election gets that only if it returns true.
 	Screen func(cache.Event) bool
 }
 
@@ -90,11 +90,7 @@ func (r *Replica) NewManager(cfg failover.Config) (_ *failover.Manager, err erro
 			"set Quorum in both configurations, or in neither")
 	}
 
-	cfg.Election.Cache = r.cache.Advertised()
-	cfg.Election.Loopback = cfg.Election.Cache.Addr().IsLoopback()
-	cfg.Election.Commits = r.cacheCfg.Quorum
-	cfg.Election.Kept = !r.cacheCfg.Unkept && (r.cacheCfg.Dir != "" || r.cacheCfg.NoCopy)
-
+	cfg.Election = r.describeCache(cfg.Election)
 	cfg.Now = r.cacheCfg.Now
 	cfg.LogAt = r.describeCopy
 	cfg.Holders = r.setVoters
@@ -111,6 +107,15 @@ func (r *Replica) NewManager(cfg failover.Config) (_ *failover.Manager, err erro
 
 	r.manager, err = failover.New(cfg)
 	return r.manager, err
+}
+
+// describeCache returns cfg with the fields that describe the cache.
+func (r *Replica) describeCache(cfg election.Config) election.Config {
+	cfg.Cache = r.cache.Advertised()
+	cfg.Loopback = cfg.Cache.Addr().IsLoopback()
+	cfg.Commits = r.cacheCfg.Quorum
+	cfg.Kept = !r.cacheCfg.Unkept && (r.cacheCfg.Dir != "" || r.cacheCfg.NoCopy)
+	return cfg
 }
 
 // describeCopy returns where the local log ends, and whether this copy may lack acknowledged records.

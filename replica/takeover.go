@@ -38,7 +38,7 @@ func (r *Replica) pullLog(e election.Event) cache.Pos {
 			return pos
 		}
 		if pos == sealed {
-			r.cacheCfg.Log.Debug().Msg("This successor has the whole sealed log, and requests no records from its peers")
+			r.cacheCfg.Log.Debug().Msg("This successor has the whole sealed log, and requests no records from peers")
 			return pos
 		}
 	}

@@ -224,7 +224,7 @@ func (c *cluster) split(m *machine, how isolation) {
 	c.splitFor(m, how, upTo(c.rng, pick(c.rng, 2*lease, 10*lease, 30*lease)), pick(c.rng, 0, lease/2))
 }
 
-// splitFor cuts a machine off. An unplugged one reaches callers and the receiver later than its peers, by the given lag.
+// splitFor cuts a machine off. An unplugged one reaches callers and the receiver by lag later than its peers.
 func (c *cluster) splitFor(m *machine, how isolation, duration, lag time.Duration) {
 	c.tell(nil, "%s is cut off for %v, unplugged: %v", m.name, duration, how == unplugged)
 	c.openGap()

@@ -269,7 +269,8 @@ func (s *sim) prove(dead *node) {
 				At:       n.trueToLocal(diedAt),
 				LastList: dead.c.lastList,
 			}
-			s.push(item{at: s.now + s.upTo(5*time.Millisecond), kind: itemInput, node: n.i, boot: n.boot, input: notice})
+			arrives := s.now + s.upTo(5*time.Millisecond)
+			s.push(item{at: arrives, kind: itemInput, node: n.i, boot: n.boot, input: notice})
 		}
 	}
 }

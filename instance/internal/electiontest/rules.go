@@ -21,7 +21,7 @@ const (
 	LackUnlist                      // slaves are surely in sync although the master commits without them
 	LackSealedList                  // a master with a sealed log leaves its keeper no note when it drops a slave
 	LackVoidList                    // a master that steps down leaves its last note with its keeper
-	LackDeathTime                   // the notice of a death has the time at which the process last ran, and so hides a freeze
+	LackDeathTime                   // the notice of a death hides a freeze, because it says when the process last ran
 )
 
 // rule names one thing that can be switched off.
