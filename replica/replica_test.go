@@ -2,12 +2,14 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,6 +28,7 @@ const heartbeatPort = 2711
 // script is an election that records its inputs. An input of the type election.Output becomes its output.
 type script struct {
 	failover.Work
+	hasNoLease atomic.Bool
 
 	mu     sync.Mutex // guards inputs
 	inputs []election.Input
@@ -37,7 +40,9 @@ func (s *script) Step(_ time.Duration, in election.Input) election.Output {
 	s.inputs = append(s.inputs, in)
 
 	out, _ := in.(election.Output)
-	out.Guard.Until = 24 * time.Hour
+	if !s.hasNoLease.Load() {
+		out.Guard.Until = 24 * time.Hour
+	}
 	return out
 }
 
@@ -277,6 +282,42 @@ func TestCacheCommitsByTheVotersThatTheElectionNames(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestCacheWaitsForVotesThatCouldBeLent(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a := w.start("a", func(cfg *cache.Config) { cfg.Quorum = true })
+		a.tell(election.Output{Holders: &election.Holders{Seq: 1, Quorum: 2, Own: 1, Lendable: 1}})
+		a.lead(1)
+
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		if err := a.cache.AwaitTerm(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("a reader has got %v, want it to wait for the votes", err)
+		}
+	})
+}
+
+func TestCacheAcknowledgesNothingWithoutALease(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a := w.start("a", nil)
+		a.lead(1)
+		a.election.hasNoLease.Store(true)
+		a.emit(election.Event{})
+		if err := a.put(false); !errors.Is(err, cache.ErrNotMaster) {
+			t.Errorf("the put has returned %v, want %v", err, cache.ErrNotMaster)
+		}
+	})
+}
+
+func TestCacheFollowsAMasterThatOnlyThePeersHear(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		b := w.start("b", nil)
+		b.emit(election.Event{Type: election.EventMaster, Peer: heartbeat.InstanceID{'a'}, Epoch: 5})
+		if got := b.cache.Promised().Epoch; got != 5 {
+			t.Errorf("the copy has promised to follow the epoch %d, want 5", got)
+		}
+	})
 }
 
 func TestWinnerFetchesWhatItLacks(t *testing.T) {
