@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"bytes"
 	"maps"
 	"slices"
 	"strings"
@@ -134,6 +135,10 @@ func (c *divergedAdopter) applyVerdict(t *table, o *divergedEntry, v *cachetypes
 		v = &cachetypes.Verdict{IsLost: true}
 	}
 
+	if v.ListsOurs {
+		o.value = bytes.Clone(t.peek(t.keyOfDiverged(o)).value())
+		o.isUnacknowledged = false
+	}
 	for _, w := range v.Writes {
 		c.writeForDiverged(t, t.messageKey(w.Key), w.Value, c.now(), w.InFlight)
 	}

@@ -161,16 +161,28 @@ func (c *divergedAdopter) reviveAllDiverged() {
 }
 
 // dropDivergedInFlight drops the diverged entries of a key that are in flight, and keeps the others for users to
-// inspect. The log has no operation for that, so it drops them all and then adds the others again.
+// inspect.
 func (c *divergedAdopter) dropDivergedInFlight(t *table, key string) {
-	if !slices.ContainsFunc(t.diverged[key], func(o *divergedEntry) bool { return o.inFlight }) {
-		return
+	if slices.ContainsFunc(t.diverged[key], func(o *divergedEntry) bool { return o.inFlight }) {
+		c.clearDivergedExcept(t, key, func(o *divergedEntry) bool { return !o.inFlight })
 	}
+}
 
+// isLostMessage reports whether o is a lost version of a message or a run. An operator still needs that when the
+// master has finished its own version.
+func (t *table) isLostMessage(o *divergedEntry) bool {
+	return o.isLost && !o.isEmptied && t.encodesMessage(o.key, o.value)
+}
+
+// clearDivergedExcept drops the diverged entries of a key, and keeps as finished ones those for which stays is true.
+// The log has no operation for that, so it drops them all and then adds those again.
+func (c *master) clearDivergedExcept(t *table, key string, stays func(*divergedEntry) bool) {
 	var stay []*oplog.Record
 	for _, o := range t.diverged[key] {
-		if !o.inFlight {
-			stay = append(stay, o.record(t.cacheIndex))
+		if stays(o) {
+			finished := *o
+			finished.inFlight = false
+			stay = append(stay, finished.record(t.cacheIndex))
 		}
 	}
 

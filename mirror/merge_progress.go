@@ -10,8 +10,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
-// messageOwner is the [cachetypes.Owner] of the messages. It compares two versions of which neither is done, and leaves
-// the others to merge.
+// messageOwner is the [cachetypes.Owner] of the messages. It leaves to merge the versions whose comparison shows
+// nothing that an operator has to know.
 type messageOwner struct{ *Mirror }
 
 // WhileIdle implements [cachetypes.Owner].
@@ -32,18 +32,25 @@ func (messageOwner) Compare(ours, theirs cachetypes.Side) *cachetypes.Verdict {
 		return nil
 	}
 
-	// Format.Merge decides about a message that either side has completed.
-	isDone := own.State == Done || other.State == Done
-	if isDone || own.supersedes(&other) || other.supersedes(&own) {
-		return nil
-	}
-
 	a := codec.Load(other.ID, ours.Value)
 	b := codec.Load(other.ID, theirs.Value)
 	hasSameInput := bytes.Equal(own.Payload, other.Payload) && !delivery.Differ(a.Fingerprint, b.Fingerprint)
 	hasSameOrigin := a.Kind == b.Kind && own.Workflow == other.Workflow && !delivery.Differ(a.Stamp, b.Stamp)
 	isSame := hasSameOrigin && hasSameInput
 	isBegunAgain := ours.WasRemoved || own.wasBegunAgain() || other.wasBegunAgain()
+
+	switch {
+	case ours.IsArchived && own.State == Done && a.LacksSetbackOf(&b):
+		return &cachetypes.Verdict{IsLost: true}
+	case own.State == Done || other.State == Done:
+		if !hasSameOrigin || isBegunAgain || ours.IsArchived || ours.IsUnchanged {
+			return nil
+		}
+		return compareWithDone(&a, &b)
+	case own.supersedes(&other) || other.supersedes(&own):
+		return nil
+	}
+
 	if !ours.IsArchived && (!isSame || isBegunAgain) {
 		a = codec.Load(other.ID, nil) // No progress of the master's version stands for any of the other.
 	}
@@ -52,20 +59,55 @@ func (messageOwner) Compare(ours, theirs cachetypes.Side) *cachetypes.Verdict {
 	lacksProgress := !a.HasProgressOf(&b)
 	isComparable := isSame && !isBegunAgain && !ours.IsArchived
 	isOtherAhead := ours.IsUnchanged || (lacksProgress && b.HasProgressOf(&a))
-	switch {
-	case isComparable && isOtherAhead:
+	if isComparable && isOtherAhead {
 		if !ours.IsUnchanged {
+			addRepeats(&b, &a)
 			b.AddDoubtsOf(&a)
 		}
-		return verdictFor(&b, &own)
-	case lacksProgress:
-		return &cachetypes.Verdict{Writes: completionsToAdd(ours, &own, &other), IsLost: true}
-	case isComparable && a.AddDoubtsOf(&b):
-		return verdictFor(&a, &other)
-	case isComparable && !b.HasProgressOf(&a):
-		return &cachetypes.Verdict{Writes: completionsToAdd(ours, &own, &other)}
+		return verdictFor(&b, &a)
+	}
+
+	hasRepeats := isComparable && addRepeats(&a, &b)
+	hasDoubts := isComparable && !lacksProgress && a.AddDoubtsOf(&b)
+	switch {
+	case hasRepeats || hasDoubts:
+		verdict := verdictFor(&a, &b)
+		verdict.IsLost = verdict.IsLost || lacksProgress
+		return verdict
+	case lacksProgress, isComparable && !b.HasProgressOf(&a):
+		return &cachetypes.Verdict{Writes: completionsToAdd(ours, &own, &other), IsLost: lacksProgress}
 	}
 	return nil
+}
+
+// compareWithDone compares two versions of which at least one is done. That one stays, but the operator has to learn
+// what both masters have run, and whether the other one has cancelled or undone the work.
+func compareWithDone(own, other *record.Record) *cachetypes.Verdict {
+	winner, loser := own, other
+	if own.Stage() != record.StageDone {
+		winner, loser = other, own
+	}
+
+	isLost := winner.LacksSetbackOf(loser)
+	if !addRepeats(winner, loser) && !isLost {
+		return nil
+	}
+
+	verdict := verdictFor(winner, loser)
+	verdict.ListsOurs = isLost && loser == own && !verdict.IsLost
+	verdict.IsLost = verdict.IsLost || isLost
+	return verdict
+}
+
+// addRepeats notes in the winner what the loser has run too, and reports whether there is any such work.
+func addRepeats(winner, loser *record.Record) bool {
+	story := codec.StoryOf(winner)
+	if !winner.AddRepeatsOf(loser, &story, new(codec.StoryOf(loser))) {
+		return false
+	}
+
+	winner.EncodedStory = codec.EncodeStory(&story)
+	return true
 }
 
 // completionsToAdd returns the write that keeps the master's version, if only the other one knows of a workflow that
@@ -80,7 +122,7 @@ func completionsToAdd(ours cachetypes.Side, own, other *Message) []cachetypes.Wr
 }
 
 // verdictFor returns the verdict that stores the winner, with the workflows that have completed the loser.
-func verdictFor(winner *record.Record, loser *Message) *cachetypes.Verdict {
+func verdictFor(winner, loser *record.Record) *cachetypes.Verdict {
 	envelope := winner.Stored.(*codec.Envelope)
 	envelope.SetRecord(winner, new([]byte))
 	for _, name := range loser.DoneBy {

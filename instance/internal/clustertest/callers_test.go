@@ -34,6 +34,8 @@ type order struct {
 	isOutOfStock bool
 
 	calls []*call
+	// triedOn has the processes that have called each effect, also in vain.
+	triedOn map[string]map[*process]bool
 	// acknowledged says when each request of the caller has first succeeded.
 	acknowledged map[request]time.Duration
 }
@@ -93,6 +95,7 @@ func (c *cluster) startCallers() *callers {
 
 func (c *cluster) newOrder(rng *rand.Rand, lanes []*lane) *order {
 	o := &order{kind: pick(rng, put, message, message, checkout, checkout, posting)}
+	o.triedOn = map[string]map[*process]bool{}
 	o.acknowledged = map[request]time.Duration{}
 	o.shipsAt = c.now() + pick(rng, 0, upTo(rng, 5*lease))
 	o.isOutOfStock = o.kind == message && rng.IntN(6) == 0
@@ -166,7 +169,7 @@ func (c *callers) try(o *order, r request, rng *rand.Rand) bool {
 	}
 
 	c.tellLocked(o, "%s answers the request to %s %s: %v", a.machine.name, r, o.id, err)
-	if a.isBlind {
+	if a.isBlind || a.machine.isBlind {
 		c.noteWork(o, a.machine)
 	}
 	if _, isRepeat := o.acknowledged[r]; !isRepeat && (err == nil || r == toDeliver) {

@@ -194,10 +194,6 @@ func (c *cluster) report() {
 		if count == 0 {
 			continue
 		}
-		if c.quorum == 0 && slices.Contains(knownFaults, f.kind) && !*strict {
-			c.t.Logf("a known fault: %s: %s", f.kind, f.text)
-			continue
-		}
 
 		var story []string
 		for _, line := range c.story {
@@ -209,11 +205,6 @@ func (c *cluster) report() {
 			f.kind, count, f.text, c.t.Name(), c.seed, strings.Join(story, "\n"))
 	}
 }
-
-// knownFaults are the kinds of findings that a pair still causes.
-var knownFaults = []findingKind{repeatUnnamed, lossUnnamed, falseAlarm}
-
-var strict = flag.Bool("strict", false, "fail for the known faults too")
 
 func TestClusters(t *testing.T) {
 	var mu sync.Mutex

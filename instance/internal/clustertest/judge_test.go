@@ -15,6 +15,7 @@ type findingKind string
 const (
 	repeated      findingKind = "a committed effect has run again"
 	repeatUnnamed findingKind = "both masters have run an effect, and nobody names it"
+	falseRepeat   findingKind = "the merge lists an effect as repeated that one master has not tried"
 	lost          findingKind = "an acknowledged request is lost"
 	lossUnnamed   findingKind = "one master's work is lost, and nobody names it"
 	stuck         findingKind = "an order does not end"
@@ -80,6 +81,7 @@ type outcome struct {
 	// isListedAsLost says that the other master's version is listed as a diverged entry.
 	isListedAsLost bool
 	repeated       []string // the effects that are listed as repeated
+	ranElsewhere   []string // those of them that the merge has listed
 }
 
 func (p *process) outcomeOf(o *order) (out outcome) {
@@ -108,7 +110,11 @@ func (p *process) outcomeOf(o *order) (out outcome) {
 		out.isListedAsLost = out.isListedAsLost || len(p.entries.OrphansOf(key)) > 0
 		if o.kind == message {
 			out.repeated = envelope.Repeated
+			for _, act := range codec.StoryOf(new(envelope.Record())).Elsewhere.Acts {
+				out.ranElsewhere = append(out.ranElsewhere, act.Name)
+			}
 		} else if exists {
+			out.ranElsewhere = append(out.ranElsewhere, envelope.Repeated...)
 			out.repeated = append(out.repeated, p.engine.Kind().Repeated(&kinds.Entry{Envelope: envelope, Cached: e})...)
 		}
 	}
@@ -164,6 +170,13 @@ func (c *cluster) judge() {
 
 // judgeEffects checks that no committed effect has run again, unless the operator is informed of it.
 func (c *cluster) judgeEffects(o *order, out outcome) {
+	for _, effect := range out.ranElsewhere {
+		c.count["repeats that the merge has named"]++
+		if len(o.triedOn[effect]) < 2 {
+			c.find(falseRepeat, o, "%s of %s", effect, o.id)
+		}
+	}
+
 	for i, first := range o.calls {
 		isCommitted := first.isCommitted || o.isCommittedByItsEnd(first)
 		for _, again := range o.calls[i+1:] {
@@ -171,7 +184,7 @@ func (c *cluster) judgeEffects(o *order, out outcome) {
 				continue
 			}
 
-			isNamed := slices.Contains(out.repeated, first.effect) || out.isListedAsLost
+			isNamed := slices.Contains(out.repeated, first.effect)
 			if !o.isContested {
 				c.find(repeated, o, "%s of %s", first.effect, o.id)
 			} else if !isNamed {
@@ -203,6 +216,8 @@ func (c *cluster) judgeRequests(o *order, out outcome) {
 		loss = "it is missing"
 	case !out.hasEnded && (isSignalled || isCancelled):
 		loss = "it still waits"
+	case !out.hasEnded && o.kind == message && o.isContested:
+		loss = "it is in flight, although its caller has had the answer"
 	case !out.hasEnded:
 		c.find(stuck, o, "%s is still in flight", o.id)
 	case out.isDone && slices.ContainsFunc(o.calls, isRefund):

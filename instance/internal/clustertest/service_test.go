@@ -60,13 +60,26 @@ func (p *process) define(hooks *profiler.Profiler) []flow.Definition {
 }
 
 func (a attempt) effect(ctx context.Context, name string, after ...receipt) (receipt, error) {
-	return profiler.Effect(ctx, name, "", func(context.Context, string) (receipt, error) {
+	r, err := profiler.Effect(ctx, name, "", func(context.Context, string) (receipt, error) {
 		r, err := a.receive(name, after)
 		if errors.Is(err, errOutOfStock) {
 			err = profiler.Permanent(err)
 		}
 		return r, err
 	})
+
+	if err != nil { // Its start may be stored, even if the effect was not called.
+		a.locked(func() { a.noteTry(name) })
+	}
+	return r, err
+}
+
+// noteTry notes that this process has tried an effect. The caller holds the mutex.
+func (a attempt) noteTry(effect string) {
+	if a.order.triedOn[effect] == nil {
+		a.order.triedOn[effect] = map[*process]bool{}
+	}
+	a.order.triedOn[effect][a.process] = true
 }
 
 func (a attempt) handleMessage(ctx context.Context) error {
@@ -82,6 +95,7 @@ func (a attempt) handleMessage(ctx context.Context) error {
 			return err
 		}
 		if err := profiler.Undo(ctx, "refund", "", refund); err != nil {
+			a.locked(func() { a.noteTry("refund") })
 			return err
 		}
 	}
@@ -163,6 +177,7 @@ func (a attempt) noteCall(effect string, after []receipt) (receipt, error) {
 	defer a.mu.Unlock()
 
 	o := a.order
+	a.noteTry(effect)
 	if a.machine.process != a.process || a.machine.isUnplugged {
 		return receipt{}, errUnreachable
 	}

@@ -171,3 +171,22 @@ func TestLeftoversWithPayloadsMakeRoomInMemory(t *testing.T) {
 		t.Errorf("memory is short: %v; in flight are %q", !m.entries.CanDouble(), left)
 	}
 }
+
+func TestHalfDoneDeliveriesStayWhenMemoryIsShort(t *testing.T) {
+	t.Parallel()
+	m := newMaster(t, func(cfg *cache.Config) { cfg.MaxBytes = 16 << 20 })
+	buyLabel := func(context.Context, string) (string, error) { return strings.Repeat("x", 50_000), nil }
+
+	count := 0
+	for ; m.entries.CanDouble(); count++ {
+		m.deliver(fmt.Sprint(count), func(ctx context.Context) error {
+			_, err := profiler.Effect(ctx, "label", "", buyLabel)
+			return errors.Join(err, errors.New("the printer is off"))
+		})
+	}
+
+	(&Sweeper{Room: 10 * count}).Sweep(t.Context(), m.API)
+	if dropped := m.listed(admin.MessageFailed); len(dropped) > 0 {
+		t.Errorf("the sweep has dropped %q, want all %d messages to keep their results", dropped, count)
+	}
+}

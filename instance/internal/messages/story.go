@@ -87,7 +87,9 @@ func (a *API) storyOf(e *kinds.Entry, m *stuck.Message, d *admin.Message) (all [
 	case isJustRetried && !hasRetry:
 		all = append(all, admin.MessageEvent{Type: admin.EventRetried, Time: changed})
 	}
-	return all
+
+	// The tries of another master follow without a row for their attempt, which has no number here.
+	return append(all, appendAttempt(nil, &story.Elsewhere, nil, false)[1:]...)
 }
 
 // appendChanges appends an operator's changes between the starts of the attempts with the numbers from and to.

@@ -18,7 +18,8 @@ func (k Runs) Repeated(m *kinds.Entry) []string { return repeatedStepsOf(m, k.jo
 // MayRepeat is a quick test that is true for each run with repeated steps.
 func (Runs) MayRepeat(m *kinds.Entry) bool {
 	// If a part of the journal is stored in separate pages, the record alone cannot rule a repetition out.
-	return bytes.Contains(m.Payload, []byte(`"pages":`)) || runs.Lines(m.Payload).MayHaveSetback()
+	hasPages := bytes.Contains(m.Payload, []byte(`"pages":`))
+	return hasPages || len(m.Repeated) > 0 || runs.Lines(m.Payload).MayHaveSetback()
 }
 
 // journalWithSetbacks returns the events of a run if a step of it may have failed or been interrupted, or else nil.
@@ -34,7 +35,12 @@ func repeatedStepsOf(m *kinds.Entry, journal []runs.Event) []string {
 	if journal == nil {
 		return m.Repeated
 	}
-	return repeatsInJournal(journal, m.Open())
+
+	names := repeatsInJournal(journal, m.Open())
+	for _, name := range m.Repeated { // Both sides of a split have run these.
+		names = record.WithName(names, name, record.MaxRepeated)
+	}
+	return names
 }
 
 // repeatsInJournal returns the names of the steps of a run that have begun again.

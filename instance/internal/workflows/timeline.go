@@ -114,6 +114,22 @@ func runTimeline(rec *runs.Record, events []runs.Event, goesOn bool) []admin.Mes
 		row.Time = kinds.TimeOf(rec.Ended)
 		all = append(all, row)
 	}
+	return append(all, triesElsewhere(rec)...)
+}
+
+// triesElsewhere returns the rows of the steps that the master on the other side of a split has run too.
+func triesElsewhere(rec *runs.Record) (all []admin.MessageEvent) {
+	for _, e := range rec.Elsewhere {
+		all = append(all, admin.MessageEvent{
+			Type:     e.Type,
+			Instance: e.Instance,
+			Step:     e.Step,
+			Time:     kinds.TimeOf(e.At - e.TookUs/1000),
+			TookUs:   e.TookUs,
+			Error:    e.Error,
+			Repeated: true,
+		})
+	}
 	return all
 }
 

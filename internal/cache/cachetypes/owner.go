@@ -28,6 +28,8 @@ type Verdict struct {
 	Writes []Write
 	// IsLost says that the master goes on without some progress of the other side.
 	IsLost bool
+	// ListsOurs says that the lost progress is the master's own, so the version that Writes replaces is listed.
+	ListsOurs bool
 }
 
 // Write is one entry of a [Verdict].

@@ -22,7 +22,8 @@ import (
 //	producers    like acts
 //	flags        number, which may be missing: 1 the story was dropped before; 2 is stored, but no longer used;
 //	             4 attempts are missing, but the longest is not among them
-//	changes      a count, left out if it is 0, and for each three numbers: kind (1 cancel, 2 retry), at, after
+//	changes      a count, which may be missing, and for each three numbers: kind (1 cancel, 2 retry), at, after
+//	elsewhere    an instance as a text, and acts; it may be missing
 //
 // An empty value stands for a story that was dropped. Readers skip further bytes and flags, because later versions may
 // add some.
@@ -83,14 +84,16 @@ func EncodeStory(s *record.Story) []byte {
 	b = appendActs(b, s.Producers)
 	keepsLongest := s.OmitsAttempts() && !s.MayLackLongest
 	b = binary.AppendUvarint(b, flagIf(s.Dropped, storyDropped)|flagIf(keepsLongest, storyKeepsLongest))
-	return appendChanges(b, s.Changes)
+	if len(s.Elsewhere.Acts) > 0 {
+		return appendActs(appendText(appendChanges(b, s.Changes), s.Elsewhere.Instance), s.Elsewhere.Acts)
+	}
+	if len(s.Changes) > 0 {
+		return appendChanges(b, s.Changes)
+	}
+	return b
 }
 
 func appendChanges(b []byte, changes []record.Change) []byte {
-	if len(changes) == 0 {
-		return b
-	}
-
 	b = binary.AppendUvarint(b, uint64(len(changes)))
 	for _, c := range changes {
 		for _, n := range []uint64{uint64(c.Kind), uint64(c.At), uint64(c.After)} {
@@ -143,6 +146,9 @@ func parseStory(b []byte) (s record.Story) {
 	}
 
 	s.Changes = r.changes()
+	if other := (record.Attempt{Instance: string(r.text()), Acts: r.acts()}); !r.damaged {
+		s.Elsewhere = other
+	}
 	return s
 }
 

@@ -35,6 +35,27 @@ func (r *Record) HasProgressOf(other *Record) bool {
 	return !slices.ContainsFunc(other.Checkpoints, lacksParts) && !slices.ContainsFunc(other.publishes(), lacksPublish)
 }
 
+// LacksSetbackOf reports whether other has a cancel, an undo or a permanent failure that the done message r lacks.
+func (r *Record) LacksSetbackOf(other *Record) bool {
+	switch other.Stage() {
+	case StageCancelled:
+		return r.OverruledCancel == 0
+	case StageFinal, StageKept:
+		return true
+	default:
+	}
+
+	effects := r.effectsByName()
+	lacksFailure := func(e Effect) bool {
+		return e.State == EffectPermanent && effects[[2]string{e.Name, e.ID}].State != EffectPermanent
+	}
+	lacksUndo := func(u Undo) bool { return u.IsDecided() && !r.IsUndo(u.Name, u.ID) }
+
+	// A message that is done keeps only some of many effects, and none in the archive.
+	listsAll := len(r.Effects) > 0 && r.Entries() < MaxKeptEffects
+	return listsAll && (slices.ContainsFunc(other.Effects, lacksFailure) || slices.ContainsFunc(other.Undos, lacksUndo))
+}
+
 // AddDoubtsOf adds the effects that other has begun, and that r does not know. It reports whether there are any. r must
 // have all progress of other, so those effects have no outcome.
 func (r *Record) AddDoubtsOf(other *Record) bool {

@@ -25,6 +25,8 @@ type Story struct {
 	Producers []Act
 	// Changes has an operator's retries, and the cancels after which the message was opened again.
 	Changes []Change
+	// Elsewhere has the repeated tries that the master on the other side of a split has made. It has no number.
+	Elsewhere Attempt
 	// Dropped says that the store has once dropped the story, so it may lack what had happened until then.
 	Dropped bool
 	// MayLackLongest says that attempts are missing which were not compared with the others.

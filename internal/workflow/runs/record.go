@@ -93,6 +93,9 @@ type Header struct {
 	// master dies before the commit, the next master could resume the run, so the end must not be reported yet. The
 	// other ends need no such mark: they follow from committed steps, so the next master would reach them again.
 	Unsure uint64 `json:"unsure,omitempty"`
+
+	// Elsewhere has the repeated tries that the master on the other side of a split has made, without their results.
+	Elsewhere []Event `json:"elsewhere,omitempty"`
 }
 
 // The types of an Event. The event that ends a run has the run's state as its type, such as "done".

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/interlok-ha/interlok-ha/internal/cache/cachetypes"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
@@ -145,9 +146,11 @@ func (v *version) verdict() *cachetypes.Verdict {
 func (runOwner) Compare(ours, theirs cachetypes.Side) *cachetypes.Verdict {
 	ownEnvelope, _ := codec.Decode(ours.Value)
 	otherEnvelope, _ := codec.Decode(theirs.Value)
-	isDone := ownEnvelope.State == codec.Done || (ours.IsArchived && otherEnvelope.State == codec.Done)
-	if isDone || otherEnvelope.Kind() != record.Run {
+	switch {
+	case otherEnvelope.Kind() != record.Run, ours.IsArchived && otherEnvelope.State == codec.Done:
 		return nil
+	case ownEnvelope.State == codec.Done:
+		return compareWithDone(ours, theirs)
 	}
 
 	// The master has revived the pages of such a run before, unless they did not fit.
@@ -182,19 +185,60 @@ func (runOwner) Compare(ours, theirs cachetypes.Side) *cachetypes.Verdict {
 	isSame := own.OrderKey == other.OrderKey && bytes.Equal(own.events[0].Value, other.events[0].Value)
 	ownProgress := own.progress()
 	otherProgress := other.progress()
-	switch {
-	case !isSame || isBegunAgain:
+	if !isSame || isBegunAgain {
 		return &cachetypes.Verdict{IsLost: !isSame || !ours.WasRemoved || len(otherProgress) > 0}
-	case hasAll(ownProgress, otherProgress) && own.addDoubtsOf(other):
-		return own.verdict()
-	case hasAll(ownProgress, otherProgress):
-		return &cachetypes.Verdict{}
-	case !hasAll(otherProgress, ownProgress):
-		return &cachetypes.Verdict{IsLost: true}
 	}
 
-	other.addDoubtsOf(own)
-	return other.replace(own.Record)
+	lacksProgress := !hasAll(ownProgress, otherProgress)
+	if lacksProgress && hasAll(otherProgress, ownProgress) {
+		other.addRepeatsOf(own)
+		other.addDoubtsOf(own)
+		return other.replace(own.Record)
+	}
+
+	hasRepeats := own.addRepeatsOf(other)
+	hasDoubts := !lacksProgress && own.addDoubtsOf(other)
+	return own.keep(hasRepeats || hasDoubts, lacksProgress)
+}
+
+// compareWithDone compares the master's run, which is done, with another version. The run stays done, but the operator
+// has to learn which steps both masters have run, and whether the other one has cancelled the run or seen it fail.
+func compareWithDone(ours, theirs cachetypes.Side) *cachetypes.Verdict {
+	if ours.IsUnchanged || ours.WasRemoved {
+		return nil
+	}
+
+	own := readVersion(ours)
+	other := readVersion(theirs)
+	if own == nil || other == nil {
+		rec, _ := storeOf(theirs).load("")
+		if rec != nil && (rec.State == flowapi.Cancelled || rec.State == flowapi.Failed) {
+			return &cachetypes.Verdict{IsLost: true}
+		}
+		return nil
+	}
+	return own.keep(own.addRepeatsOf(other), !hasAll(own.setbacks(), other.setbacks()))
+}
+
+// setbacks returns a text for each cancel and each permanent failure. Only those lead to a compensation.
+func (v *version) setbacks() map[string]bool {
+	all := map[string]bool{}
+	for _, e := range v.events {
+		if e.Permanent || slices.Contains([]string{EventCancelling, flowapi.Cancelled, flowapi.Failed}, e.Type) {
+			all[e.Type+" "+e.Step] = true
+		}
+	}
+	return all
+}
+
+// keep returns the verdict by which the master's version v stays.
+func (v *version) keep(isChanged, isLost bool) *cachetypes.Verdict {
+	verdict := new(cachetypes.Verdict)
+	if isChanged {
+		verdict = v.verdict()
+	}
+	verdict.IsLost = verdict.IsLost || isLost
+	return verdict
 }
 
 // replace returns the verdict that stores v instead of the master's record. The run keeps its place in the master's

@@ -341,7 +341,12 @@ func (m *splitModel) meet() (lost []string) {
 		isDoneMessage := theirs["done"] && !strings.HasPrefix(key, "flow/")
 		m.t.Logf("%s: the master has %v, and the other side %v", key, ours, theirs)
 		switch {
+		case ours["done"] && hasSetback(theirs, ours):
+			lost = append(lost, key)
 		case ours["done"], hasAll(ours, theirs):
+		case isDoneMessage && hasSetback(ours, theirs):
+			lost = append(lost, key)
+			ofMaster[key] = theirs
 		case isDoneMessage, hasAll(theirs, ours):
 			ofMaster[key] = theirs
 		default:
@@ -349,6 +354,13 @@ func (m *splitModel) meet() (lost []string) {
 		}
 	}
 	return lost
+}
+
+// hasSetback reports whether a version has a cancel, an undo or a permanent failure that the done one lacks.
+func hasSetback(version, done facts) bool {
+	return slices.ContainsFunc([]string{"cancel", "undo", "ship=declined"}, func(f string) bool {
+		return version[f] && !done[f]
+	})
 }
 
 // checkDoubts checks that an effect which has failed on either side is still in doubt, unless it has an outcome.
