@@ -171,6 +171,8 @@ func (c *cluster) listMessage(name string, m message) (l listing) {
 		Labels map[string]string
 		Story  []struct {
 			Step, Label string
+			Type        string
+			Attempt     int
 			TookUs      int64
 		}
 	}
@@ -197,8 +199,15 @@ func (c *cluster) listMessage(name string, m message) (l listing) {
 	for _, label := range slices.Sorted(maps.Keys(detail.Labels)) {
 		l.add("label %s %s=%s", m.name(), label, detail.Labels[label])
 	}
+
+	// The time of a step that was cut off is not stored, but follows from the end of its attempt.
+	isInterrupted := map[int]bool{}
 	for _, e := range detail.Story {
-		if step := cmp.Or(e.Label, e.Step); step != "" && e.TookUs > 0 {
+		isInterrupted[e.Attempt] = isInterrupted[e.Attempt] || e.Type == "interrupted"
+	}
+	for _, e := range detail.Story {
+		isCutOff := e.Type == "in-doubt" && isInterrupted[e.Attempt]
+		if step := cmp.Or(e.Label, e.Step); step != "" && e.TookUs > 0 && !isCutOff {
 			l.add("took %s %s %dµs", m.name(), step, e.TookUs)
 		}
 	}
