@@ -55,6 +55,29 @@ func TestNoticeOfADeathProvesThatASlaveWasInSync(t *testing.T) {
 	}
 }
 
+// A master acknowledges a new slave only with its next heartbeat, but its cache lists that slave at once.
+func TestNoticeOfADeathCountsBeforeTheFirstAcknowledgement(t *testing.T) {
+	for dying, wantSure := range map[time.Duration]bool{delay / 2: true, down: false} {
+		w := newWorld(t)
+		n := w.node(me)
+		w.run(delay / 2)
+
+		m := w.fake(high).masterOfEpoch(7)
+		m.deaf = true
+		m.send(heartbeat.KindHeartbeat)
+		n.inStep(pos(7, 5), w.now)
+
+		w.run(dying - delay/10)
+		n.step(election.Died{Obituary: m.obituary(), At: w.now, LastList: pos(7, 5)})
+		took := n.runUntil(master, 3*down)
+
+		warns := countEvents(n, election.EventMaybeLost) > 0
+		if warns == wantSure || (wantSure && took >= delay) {
+			t.Errorf("dying for %v: takes over after %v, warns = %v; want sure = %v", dying, took, warns, wantSure)
+		}
+	}
+}
+
 func TestRestartedClusterWaitsOnlyForAMissingCopy(t *testing.T) {
 	for _, c := range []struct {
 		name        string
