@@ -89,6 +89,10 @@ func (r *Replica) NewManager(cfg failover.Config) (_ *failover.Manager, err erro
 		return nil, errors.New("replica: the cache commits by a quorum, but the election has none; " +
 			"set Quorum in both configurations, or in neither")
 	}
+	if self := cfg.Election.Self; !self.IsZero() && cache.InstanceID(self) != r.cache.Instance() {
+		return nil, errors.New("replica: the cache and the election have different ids; " +
+			"set the cache's Config.Instance to the election's Config.Self")
+	}
 
 	cfg.Election = r.describeCache(cfg.Election)
 	cfg.Now = r.cacheCfg.Now
