@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	examples "github.com/interlok-ha/interlok-ha/test/findings"
@@ -104,6 +105,21 @@ func TestUnreachableCacheNamesTheMTUAndSwitchover(t *testing.T) {
 		// Only the master knows that no slave reaches it.
 		if !strings.Contains(got, "MTU") || strings.Contains(got, "interlok-ha switchover") != (where != "slave") {
 			t.Errorf("the problem of the %s is %q, want the MTU in it, and on the master a switchover", where, got)
+		}
+	}
+}
+
+// A lease can be shorter than the time between two pings of an idle stream.
+func TestSlaveWithoutACopyMayBeSilentForALease(t *testing.T) {
+	for _, noCopy := range []bool{false, true} {
+		f := well()
+		asMaster(f)
+		slave := f.View.Peers[0]
+		f.Cache.Followers = []cache.Follower{{Instance: cache.InstanceID(slave.ID), NoCopy: noCopy, Silent: lease}}
+
+		got := subjectsOf(f.find(ElectionChecks.transient), admin.ProblemCacheUnreachable)
+		if slices.Contains(got, slave.Name) == noCopy {
+			t.Errorf("with NoCopy = %v, these cannot reach the cache: %q", noCopy, got)
 		}
 	}
 }
