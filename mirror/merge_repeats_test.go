@@ -53,7 +53,7 @@ func TestOnlyEffectsBehindTheForkAreListedAsRepeated(t *testing.T) {
 
 		kept := codec.Load("o-1", verdict.Writes[0].Value)
 		if kept.Stage() != record.StageDone || !slices.Equal(kept.Repeated, []string{"ship"}) {
-			t.Errorf("%v: the message is %v, and lists %q; want done, and only ship", stage, kept.Stage(), kept.Repeated)
+			t.Errorf("%v: the message is %v and lists %q; want done and only ship", stage, kept.Stage(), kept.Repeated)
 		}
 
 		story := codec.StoryOf(&kept)

@@ -181,6 +181,8 @@ func (c *cluster) close() {
 	time.Sleep(time.Minute) // The last probes of memberlist need simulated time to end.
 }
 
+const replayCommand = "go test ./instance/internal/clustertest -run '%s' -clusters 1 -seed %d"
+
 // report fails the test with the first finding of each kind, and with the story that has led to it.
 func (c *cluster) report() {
 	counts := map[findingKind]int{}
@@ -201,8 +203,8 @@ func (c *cluster) report() {
 				story = append(story, line.text)
 			}
 		}
-		c.t.Errorf("%s (%d times): %s\nreplay: go test ./instance/internal/clustertest -run '%s' -clusters 1 -seed %d\n%s",
-			f.kind, count, f.text, c.t.Name(), c.seed, strings.Join(story, "\n"))
+		replay := fmt.Sprintf(replayCommand, c.t.Name(), c.seed)
+		c.t.Errorf("%s (%d times): %s\nreplay: %s\n%s", f.kind, count, f.text, replay, strings.Join(story, "\n"))
 	}
 }
 

@@ -92,6 +92,7 @@ func (c *cluster) killSlowly(m *machine, how death, dying time.Duration) {
 	c.must(votes.Save(m.votes.Load()))
 	m.votes = votes
 
+	c.noteInterruption(m)
 	c.locked(func() { m.process = nil })
 	if dying > 0 {
 		c.fabric.Stall(m.name)

@@ -115,7 +115,8 @@ func (p *process) outcomeOf(o *order) (out outcome) {
 			}
 		} else if exists {
 			out.ranElsewhere = append(out.ranElsewhere, envelope.Repeated...)
-			out.repeated = append(out.repeated, p.engine.Kind().Repeated(&kinds.Entry{Envelope: envelope, Cached: e})...)
+			run := &kinds.Entry{Envelope: envelope, Cached: e}
+			out.repeated = append(out.repeated, p.engine.Kind().Repeated(run)...)
 		}
 	}
 	return out
@@ -187,11 +188,18 @@ func (c *cluster) judgeEffects(o *order, out outcome) {
 			isNamed := slices.Contains(out.repeated, first.effect)
 			if !o.isContested {
 				c.find(repeated, o, "%s of %s", first.effect, o.id)
-			} else if !isNamed {
+			} else if !isNamed && !o.mayBeUnstored(again) {
 				c.find(repeatUnnamed, o, "%s of %s", first.effect, o.id)
 			}
 		}
 	}
+}
+
+// mayBeUnstored reports whether a call is a step whose master was interrupted before it had stored the start. The
+// engine does that within a tenth of a second, and the reference states that such a repeat is not listed.
+func (o *order) mayBeUnstored(c *call) bool {
+	isSoonAfter := func(at time.Duration) bool { return at >= c.at && at-c.at <= 100*time.Millisecond }
+	return o.kind != message && !c.isCommitted && slices.ContainsFunc(c.machine.interruptedAt, isSoonAfter)
 }
 
 // isCommittedByItsEnd reports whether a call was the last of its effect before its message was acknowledged.

@@ -36,6 +36,8 @@ type machine struct {
 	isUnplugged bool
 	// isBlind says that another machine may have done work of which this one knows nothing; see gap.
 	isBlind bool
+	// interruptedAt has the times at which its work has ended at once.
+	interruptedAt []time.Duration
 }
 
 // process is one instance with its service, wired as package instance does it.
@@ -247,6 +249,7 @@ func (p *process) Stop(planned bool) {
 	p.ledger.Drain(lease)
 
 	if !planned {
+		p.noteInterruption(p.machine)
 		p.engine.End()
 		p.ledger.End()
 		p.cache.Release()
@@ -262,6 +265,10 @@ func (p *process) Stop(planned bool) {
 		p.engine.Close(100 * time.Millisecond)
 		p.manager.WorkStopped()
 	})
+}
+
+func (c *cluster) noteInterruption(m *machine) {
+	c.locked(func() { m.interruptedAt = append(m.interruptedAt, c.now()) })
 }
 
 // awaitThaw returns once the process is not paused.

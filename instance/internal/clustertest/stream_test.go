@@ -14,6 +14,9 @@ import (
 // stands still while a goroutine waits for a mutex. So a write that waited for the end of a pause would never end.
 type queueingHost struct{ *cachetest.Host }
 
+// Unthrottled keeps the cache from pausing a put, for the same reason.
+func (queueingHost) Unthrottled() {}
+
 func (h queueingHost) Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
 	conn, err := h.Host.Dial(ctx, to)
 	if err != nil {
