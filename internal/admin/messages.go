@@ -86,7 +86,8 @@ type MessageQuery struct {
 	// ToMs. Alone they select the messages with such an attempt. Both are in milliseconds since 1970.
 	FromMs, ToMs int64
 	// AnyEnding lets SlowerThanUs and Step also select by a try that is running or was interrupted, and by an end of a
-	// run that was retried. Scripts cancel what they select, so that is not the default.
+	// run that was retried. It lets FailedAttempt select by an interruption, and FailedStep by one after which the
+	// message has not gone on. Scripts cancel what they select, so that is not the default.
 	AnyEnding bool
 }
 

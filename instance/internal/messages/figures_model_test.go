@@ -218,6 +218,7 @@ func (h *drawnHistory) wantFailures(row *admin.ProfileRow, q admin.MessageQuery,
 
 	q.FailedStep = row.Step
 	q.FailedAttempt = row.Step == ""
+	q.AnyEnding = true
 	p := h.list(q)
 	var sum admin.MessageFailures
 	for _, m := range p.Messages {
@@ -232,7 +233,8 @@ func (h *drawnHistory) wantFailures(row *admin.ProfileRow, q admin.MessageQuery,
 	}
 
 	lacksInterrupted := uint64(sum.Interrupted) < interrupted && !sum.MayBeMore
-	if uint64(sum.Count) != failures || p.TimesMissing > 0 || uint64(sum.Interrupted) > interrupted || lacksInterrupted {
+	isComplete := uint64(sum.Count) == failures && p.TimesMissing == 0
+	if !isComplete || uint64(sum.Interrupted) > interrupted || lacksInterrupted {
 		h.t.Errorf("%+v lists %q with %+v and leaves out %d, want %d failures of %v, and %d interrupted",
 			q, keysOf(p.Messages), sum, p.TimesMissing, failures, counted, interrupted)
 	}

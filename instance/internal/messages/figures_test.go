@@ -112,6 +112,36 @@ func TestTimeSoFarSelectsOnlyOnRequest(t *testing.T) {
 	})
 }
 
+// A script that cancels the failed shipments must spare an order that only waits to be resumed.
+func TestInterruptedStepSelectsOnceItsMessageGoesOn(t *testing.T) {
+	kills := map[string]func(*clocked){
+		"service": (*clocked).killService,
+		"master":  func(m *clocked) { m.killMaster(time.Minute) },
+	}
+	for name, kill := range kills {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m := newClocked(t)
+				m.call(&call.Effect{Delivery: m.begin("o-1"), Name: "ship"})
+				m.pass(time.Second)
+				kill(m)
+
+				for _, q := range []admin.MessageQuery{{FailedStep: "ship"}, {FailedAttempt: true}} {
+					if p := m.wantIDs(q); p.OtherEndings != 1 {
+						t.Errorf("the note of %+v counts %d messages, want 1", q, p.OtherEndings)
+					}
+					q.AnyEnding = true
+					m.wantIDs(q, "o-1")
+				}
+
+				m.attempt("o-1", time.Second, call.Completed)
+				m.wantIDs(admin.MessageQuery{FailedStep: "ship"}, "o-1")
+				m.wantIDs(admin.MessageQuery{FailedAttempt: true})
+			})
+		})
+	}
+}
+
 func TestRecordKeepsItsExtremes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newClocked(t)

@@ -60,7 +60,13 @@ func (t *timeTest) isInSpan(try *record.Try) bool {
 
 // selectsBy reports whether a try that meets the condition selects its message, or only counts for the list's note.
 func (t *timeTest) selectsBy(try *record.Try) bool {
-	return t.hasFailed || t.anyEnding || isFinal(try)
+	switch {
+	case t.anyEnding, isFinal(try):
+		return true
+	case try.Ending == record.TryInterrupted:
+		return t.hasFailed && try.Step != "" && !try.IsUnsettled
+	}
+	return t.hasFailed
 }
 
 // isFinal reports whether a try has reported its outcome, and is no earlier end of a run.

@@ -239,9 +239,12 @@ func TestStepThatWasCutOffIsListedAsFailed(t *testing.T) {
 	m.step(task, "label#1", flowapi.Report{Op: flowapi.OpComplete}) // This stores the start of the other step.
 	m.order("order", errCutOff)
 	m.wantListed(admin.MessageQuery{FailedStep: "pack"})
-	m.wantListed(admin.MessageQuery{FailedStep: "ship"}, "order")
+	m.wantListed(admin.MessageQuery{FailedStep: "ship"})
 
 	m.takeOver(2)
+	m.wantListed(admin.MessageQuery{FailedStep: "pack"})
+	m.wantListed(admin.MessageQuery{FailedStep: "pack", AnyEnding: true}, "run")
+
 	m.order("order", nil)
 	m.step(<-m.work(), "pack#1", flowapi.Report{Op: flowapi.OpComplete})
 

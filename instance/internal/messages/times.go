@@ -24,20 +24,25 @@ func (k reportedKind) ReadTimes(m *kinds.Entry, t *kinds.Times) {
 	t.OmitsSteps = r.Trace.Omits != record.OmitsNothing
 	t.Lacks.Steps = (hasSteps && len(timings) == 0) || r.Trace.Omits == record.OmitsExtremes
 
-	var running uint32                             // This is the number of the attempt in progress, if there is one.
+	// The last attempt may be in progress. It is unsettled if it has not failed, although it may have cut off steps.
+	goesOn, isUnsettled := false, true
 	if m.Attempts == 1 && m.HasSucceededAtOnce() { // This spares nearly all messages the work for a story.
 		only := record.Attempt{Number: 1, Began: m.Started, Ended: m.Updated - r.Rested.Milliseconds()}
 		r.Trace.CutOff(&only)
 		t.Tries = append(t.Tries, only.Try(timings, true))
 	} else {
-		running = k.readAttempts(m, r, t)
+		goesOn = k.isProcessing(m, r)
+		isUnsettled = k.readAttempts(m, r, t, goesOn)
 	}
 
 	for i := range timings {
 		s := &timings[i]
 		try := s.Try()
+		isLeftOpen := s.Outcome == "" && s.Attempt == m.Attempts
+		try.IsUnsettled = isLeftOpen && isUnsettled
+
 		switch {
-		case s.Outcome == "" && s.Attempt == running:
+		case isLeftOpen && goesOn:
 			try = runningTry(s.Name, s.Began)
 		case s.Outcome == "" && s.Took == 0: // The end of its attempt is not stored.
 			t.Lacks.Steps = true
@@ -46,9 +51,8 @@ func (k reportedKind) ReadTimes(m *kinds.Entry, t *kinds.Times) {
 	}
 }
 
-// readAttempts adds the attempts in the story of a message, and returns the number of the one in progress, or 0.
-func (a *API) readAttempts(m *kinds.Entry, r *record.Record, t *kinds.Times) (running uint32) {
-	goesOn := a.isProcessing(m, r)
+// readAttempts adds the attempts in the story of a message, and reports whether the last one is unsettled.
+func (a *API) readAttempts(m *kinds.Entry, r *record.Record, t *kinds.Times, goesOn bool) (isUnsettled bool) {
 	story := a.endedStory(m, r, goesOn)
 
 	t.OmittedAttempts = int(m.Attempts) - len(story.Attempts)
@@ -58,13 +62,13 @@ func (a *API) readAttempts(m *kinds.Entry, r *record.Record, t *kinds.Times) (ru
 
 	for _, attempt := range story.Attempts {
 		isLast := attempt.Number == m.Attempts
+		isUnsettled = isLast && r.Open && attempt.Error == ""
 		if attempt.Number == 1 {
 			t.BeganMs = attempt.Began
 		}
 
 		switch {
 		case isLast && goesOn:
-			running = attempt.Number
 			t.Tries = append(t.Tries, runningTry("", attempt.Began*1000))
 		case attempt.Began != 0 && attempt.Ended != 0:
 			t.Tries = append(t.Tries, attempt.Try(r.Trace.Timings, isLast && r.Stage() == record.StageDone))
@@ -73,12 +77,17 @@ func (a *API) readAttempts(m *kinds.Entry, r *record.Record, t *kinds.Times) (ru
 		}
 
 		if r.Trace.Omits != record.OmitsOrdinary { // Otherwise the trace has the failures that matter.
-			addUntimedFailures(t, &attempt, r.Trace.Timings, cmp.Or(attempt.Ended, m.Updated), isLast && goesOn)
+			cutOff := record.Try{EndedMs: cmp.Or(attempt.Ended, m.Updated), Ending: record.TryInterrupted}
+			cutOff.IsUnsettled = isUnsettled
+			if isLast && goesOn {
+				cutOff.Ending = record.TryRunning
+			}
+			addUntimedFailures(t, &attempt, r.Trace.Timings, cutOff)
 		}
 	}
 
 	t.Lacks.Failures = t.Lacks.Steps && (t.OmittedAttempts > 0 || story.Dropped)
-	return running
+	return isUnsettled
 }
 
 // runningTry returns a try that has begun at this time in µs since 1970, and goes on.
@@ -88,22 +97,21 @@ func runningTry(step string, beganUs int64) record.Try {
 	return record.Try{Step: step, EndedMs: now.UnixMilli(), TookUs: took, Ending: record.TryRunning}
 }
 
-// addUntimedFailures adds the steps of an attempt that only the story has, if they have failed or were cut off. They
-// get the time ended.
-func addUntimedFailures(t *kinds.Times, a *record.Attempt, timings []record.Timing, ended int64, goesOn bool) {
+// addUntimedFailures adds the steps of an attempt that only the story has, if they have failed or were cut off. cutOff
+// describes a step without an outcome, and the others get its time.
+func addUntimedFailures(t *kinds.Times, a *record.Attempt, timings []record.Timing, cutOff record.Try) {
 	acts, _ := timedActs(a, timings)
 	for _, act := range acts {
-		try := record.Try{Step: act.Name, EndedMs: ended, Ending: record.TryFailed}
+		try := cutOff
+		try.Step = act.Name
 		switch {
 		case act.timing.Attempt != 0, act.Outcome == record.Skipped:
 			continue
 		case act.Outcome == record.Completed:
 			t.Lacks.Steps = true
 			continue
-		case act.Outcome == "" && goesOn:
-			try.Ending = record.TryRunning
-		case act.Outcome == "":
-			try.Ending = record.TryInterrupted
+		case act.Outcome != "":
+			try.Ending = record.TryFailed
 		}
 
 		t.Tries = append(t.Tries, try)

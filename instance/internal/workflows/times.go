@@ -52,6 +52,7 @@ func (k Runs) addOpenSteps(m *kinds.Entry, t *kinds.Times) {
 
 	for _, e := range rec.OpenSteps() {
 		try, _ := e.StepTry() // Each open step has a name.
+		try.IsUnsettled = true
 		if goesOn {
 			try.Ending = record.TryRunning
 		}

@@ -185,7 +185,7 @@ var parameters = map[string]object{
 		"schema":      object{"type": "boolean"},
 	},
 	"anyEnding": {
-		"description": "Also select by the time of a try that is running or was interrupted, or of a retried run",
+		"description": "Also select by each try that is running or was interrupted, and by the time of a retried run",
 		"schema":      object{"type": "boolean"},
 	},
 	"fromMs": {

@@ -19,8 +19,8 @@ import (
 //	           took    number, µs
 //	form 3   with the detail 0: the following steps belong to the attempt n before the last one
 //	         with the detail 1: a label, whose name follows in n bytes, and then its value as a text
-//	         with the detail 2: n is the record.Omission. This item ends a trace of 32 or more steps. Without it, such a
-//	         trace may lack any step.
+//	         with the detail 2: n is the record.Omission. This item ends a trace of 32 or more steps. Without it,
+//	         such a trace may lack any step.
 //
 // Readers stop at any other item, because later versions may add some.
 const (

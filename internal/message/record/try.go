@@ -12,6 +12,8 @@ type Try struct {
 	// EndedMs is in milliseconds since 1970. TookUs is 0 if the duration is not stored.
 	EndedMs, TookUs int64
 	Ending          Ending
+	// IsUnsettled says that a step was interrupted, and that its message has neither gone on nor failed since.
+	IsUnsettled bool
 }
 
 // Ending says how a [Try] has ended.

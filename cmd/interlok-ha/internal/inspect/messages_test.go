@@ -41,7 +41,7 @@ func TestListShowsTheTimeSoFarAndTheFailures(t *testing.T) {
 	page.Messages = []admin.Message{{ID: "o-1", SoFarUs: 61e6, Failures: failures}}
 
 	table, notes := runMessages(t, page, "table", "ls")
-	for _, want := range []string{"SO FAR", "61 s", "9+ (2 interrupted)", "leaves out 3 messages whose slow try"} {
+	for _, want := range []string{"SO FAR", "61 s", "9+ (2 interrupted)", "leaves out 3 messages whose try"} {
 		if got := table + notes; !strings.Contains(got, want) {
 			t.Errorf("the list is %q, want %q in it", got, want)
 		}
