@@ -10,6 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/admin"
 	"github.com/interlok-ha/interlok-ha/internal/message/call"
 	"github.com/interlok-ha/interlok-ha/internal/message/codec"
+	"github.com/interlok-ha/interlok-ha/internal/workflow/flowapi"
 )
 
 // shiftClock rewrites a message as if its master's clock had been off. Its age in the cache begins anew.
@@ -140,6 +141,34 @@ func TestInterruptedStepSelectsOnceItsMessageGoesOn(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Thousands of runs may sleep for days, so a search reads only those whose time so far can meet its condition.
+func TestSearchReadsAnUnfinishedRunOnlyOnceItIsSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newClocked(t)
+		check(t, m.engine.Start(t.Context(), flowapi.Run{Workflow: "w", ID: "nap"}))
+		wantReads := func(q admin.MessageQuery, want int) {
+			t.Helper()
+			_, summaries := m.summariseWith(t.Context(), true)
+			got := 0
+			for _, s := range summaries {
+				got += s.times.estimate("", &timeTestsOf(&q)[0]).count
+			}
+			if got != want {
+				t.Errorf("%+v reads %d runs, want %d", q, got, want)
+			}
+		}
+
+		slow := admin.MessageQuery{SlowerThanUs: 30e6, AnyEnding: true}
+		wantReads(slow, 0)
+
+		m.pass(30 * time.Second)
+		wantReads(slow, 1)
+		wantReads(admin.MessageQuery{SlowerThanUs: 30e6, FromMs: 1}, 0)
+		wantReads(admin.MessageQuery{FailedAttempt: true}, 0)
+		m.wantIDs(slow, "flow/w/nap")
+	})
 }
 
 func TestRecordKeepsItsExtremes(t *testing.T) {

@@ -50,10 +50,13 @@ func (t *timeTest) fits(try *record.Try) bool {
 	return try.Step == t.step && try.TookUs >= t.leastUs && hasEnding
 }
 
+// hasSpan reports whether the condition is limited to a span of time.
+func (t *timeTest) hasSpan() bool { return t.from > 0 || t.upTo < math.MaxInt64 }
+
 // isInSpan reports whether a try has ended in the span of the condition. One that is running lies in no span.
 func (t *timeTest) isInSpan(try *record.Try) bool {
 	if try.Ending == record.TryRunning {
-		return t.from == 0 && t.upTo == math.MaxInt64
+		return !t.hasSpan()
 	}
 	return try.EndedMs >= t.from && try.EndedMs < t.upTo
 }

@@ -3,8 +3,10 @@ package messages
 import (
 	"math"
 	"slices"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/messages/kinds"
+	"github.com/interlok-ha/interlok-ha/internal/message/record"
 )
 
 // timeIndex says which messages of a block may meet a [timeTest], so that a list reads only those. It does not have the
@@ -13,6 +15,8 @@ type timeIndex struct {
 	names map[stepName]uint32 // numbers the names in the block, from 0
 	steps []indexedStep
 	gaps  []indexedGap
+	// running has the runs that have not ended. They are apart from steps, because many of them may sleep for days.
+	running []indexedRun
 	// All tries in the block have ended between firstEnd and lastEnd, in milliseconds since 1970.
 	firstEnd, lastEnd int64
 }
@@ -30,6 +34,13 @@ type indexedStep struct {
 	isOpen bool
 }
 
+// indexedRun stands for a run that has not ended.
+type indexedRun struct {
+	beganMs int64
+	name    uint32
+	place   byte
+}
+
 // indexedGap stands for a message that lacks some of its times.
 type indexedGap struct {
 	place byte
@@ -45,6 +56,11 @@ func (x *timeIndex) add(place byte, workflow string, t *kinds.Times) {
 	first := len(x.steps)
 	for _, try := range t.Tries {
 		name := x.numberOf(stepName{workflow, try.Step})
+		if t.IsRun && try.Step == "" && try.Ending == record.TryRunning {
+			x.running = append(x.running, indexedRun{t.BeganMs, name, place})
+			continue
+		}
+
 		i := slices.IndexFunc(x.steps[first:], func(s indexedStep) bool { return s.name == name })
 		if i < 0 {
 			i = len(x.steps) - first
@@ -95,6 +111,16 @@ func (x *timeIndex) estimate(workflow string, test *timeTest) (e estimate) {
 			e.places = append(e.places, s.place)
 			e.rank = max(e.rank, s.longestUs)
 			e.exact = e.exact && !s.isOpen
+		}
+	}
+
+	if !test.hasFailed && !test.hasSpan() {
+		latestStart := time.Now().UnixMilli() - test.leastUs/1000
+		for _, r := range x.running {
+			if isWanted[r.name] && r.beganMs <= latestStart {
+				e.places = append(e.places, r.place)
+				e.exact = false
+			}
 		}
 	}
 

@@ -13,6 +13,7 @@ import (
 func (k Runs) ReadTimes(m *kinds.Entry, t *kinds.Times) {
 	whole, created := tryOfRun(m)
 	t.BeganMs = created
+	t.IsRun = true
 
 	journal := runs.PeekJournal(&m.Envelope, k.Entries.Blocks)
 	t.Lacks.Steps = len(journal) == 0

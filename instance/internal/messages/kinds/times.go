@@ -8,6 +8,8 @@ type Times struct {
 	Lacks Lacks
 	// BeganMs is the start of the first attempt in milliseconds since 1970, or 0 if that is not known.
 	BeganMs int64
+	// IsRun says that the message is a run, whose own try has begun at BeganMs, and which only a write can end.
+	IsRun bool
 	// OmittedAttempts counts the failed attempts that the story has dropped, and OmitsSteps says that the trace has
 	// dropped tries. None of those was an extreme.
 	OmittedAttempts int
@@ -29,6 +31,7 @@ func (m *Entry) Times(k Kind) *Times {
 		m.times.Lacks = Lacks{}
 		m.times.OmittedAttempts = 0
 		m.times.OmitsSteps = false
+		m.times.IsRun = false
 		k.ReadTimes(m, m.times)
 		m.hasTimes = true
 	}
