@@ -172,7 +172,7 @@ func TestLeftoversWithPayloadsMakeRoomInMemory(t *testing.T) {
 	}
 }
 
-func TestHalfDoneDeliveriesStayWhenMemoryIsShort(t *testing.T) {
+func TestHalfDoneDeliveriesMakeRoomInMemoryOnlyAfterAMinute(t *testing.T) {
 	t.Parallel()
 	m := newMaster(t, func(cfg *cache.Config) { cfg.MaxBytes = 16 << 20 })
 	buyLabel := func(context.Context, string) (string, error) { return strings.Repeat("x", 50_000), nil }
@@ -188,5 +188,12 @@ func TestHalfDoneDeliveriesStayWhenMemoryIsShort(t *testing.T) {
 	(&Sweeper{Room: 10 * count}).Sweep(t.Context(), m.API)
 	if dropped := m.listed(admin.MessageFailed); len(dropped) > 0 {
 		t.Errorf("the sweep has dropped %q, want all %d messages to keep their results", dropped, count)
+	}
+
+	m.clockOffset = stuck.StallTime + time.Second
+	(&Sweeper{Room: 10 * count}).Sweep(t.Context(), m.API)
+	if left := m.listed(admin.MessageInFlight); !m.entries.CanDouble() || len(left) < count/2 {
+		t.Errorf("%d of %d messages are left after a minute, and memory is short: %v; want most of them, and room",
+			len(left), count, !m.entries.CanDouble())
 	}
 }

@@ -150,8 +150,7 @@ func (a *API) readBlock(keys []string, reports consumers) *block {
 		case m.Diverged && endedElsewhere(&f, a.entries.OrphansOf(f.Cached.Key)):
 			b.completed = append(b.completed, f.ID)
 		case v.Leftover && m.OwedUndo() == "" && !m.KeepsCheckpoint():
-			// A delivery with progress is never dropped for its memory, because its effects would then run again.
-			takesMemory := (len(f.Payload) > 0 || m.Kind == record.Delivery) && !m.HasProgress()
+			takesMemory := len(f.Payload) > 0 || m.Kind == record.Delivery
 			overdue := m.Age - m.Redelivery - now.Sub(b.readAt)
 			l := leftover{f.ID, overdue, takesMemory, m.HasProgress()}
 			b.leftovers = append(b.leftovers, l)
