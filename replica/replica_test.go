@@ -415,7 +415,8 @@ func TestNewManagerRefusesAWrongOrderAndAMissingQuorum(t *testing.T) {
 	}
 	defer func() { _ = c.Close() }()
 
-	alone := election.Config{Self: heartbeat.InstanceID{1}, Name: "a", Delay: time.Second, Retries: 5}
+	self := heartbeat.InstanceID(c.Instance())
+	alone := election.Config{Self: self, Name: "a", Delay: time.Second, Retries: 5}
 	if _, err := r.NewManager(failover.Config{Election: alone}); err == nil {
 		t.Error("NewManager has accepted an election without a quorum, with which the cache would commit nothing")
 	}
