@@ -89,11 +89,13 @@ func check(ctx context.Context, cfg HealthConfig, path string, left *sweeper) er
 	if !cfg.leave {
 		err = reapChild(process)
 	}
-	switch {
+	switch errno, isStartError := errors.AsType[unix.Errno](err); {
 	case timedOut:
 		err = ctx.Err()
 	case err == nil:
 		return nil
+	case isStartError:
+		return startError(cfg.Command[0], errno)
 	case CheckInterpreter(path) != nil: // A helper process or env(1) has run in place of the script.
 		return startError(cfg.Command[0], unix.ENOENT)
 	}

@@ -69,7 +69,7 @@ func TestNotificationWithoutAnInterpreterLineDoesNotBlameItsGuard(t *testing.T) 
 	}
 
 	err := Notify(t.Context(), time.Hour, []string{script}, os.Environ())
-	if want := `exit status 126: "interlok-ha: cannot start`; err == nil || !strings.Contains(err.Error(), want) {
+	if want := "neither a program for this machine nor a script"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("the error is %v, want %q", err, want)
 	}
 }
@@ -80,5 +80,30 @@ func TestNotificationKeepsThePrivilegesOfItsInstance(t *testing.T) {
 	script := fmt.Sprintf(compare, os.Getpid())
 	if err := Notify(t.Context(), time.Hour, shell(script), os.Environ()); err != nil {
 		t.Errorf("the script and its instance differ in no_new_privs: %v", err)
+	}
+}
+
+// The init functions of a Go program may lock a file or listen on a port, and would fail in a second process.
+func TestGuardDoesNotInitialiseTheProgram(t *testing.T) {
+	if err := Notify(t.Context(), time.Hour, shell("true"), []string{failingInit + "=1"}); err != nil {
+		t.Error(err)
+	}
+}
+
+// failingInit is a variable that makes this program exit while it is initialised, before any init function runs.
+const failingInit = "TEST_FAILING_INIT"
+
+var _ = func() bool {
+	if os.Getenv(failingInit) != "" {
+		os.Exit(1)
+	}
+	return true
+}()
+
+func TestNotificationInheritsNothingFromItsGuard(t *testing.T) {
+	const script = `test "$1|$2" = "|a b" && test -z "$_INTERLOK_HA_GUARD" && test ! -e /proc/$$/fd/3 && kill -USR1 $$`
+	err := Notify(t.Context(), time.Hour, append(shell(script), "sh", "", "a b"), os.Environ())
+	if want := "signal: user defined signal 1"; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("the error is %v, want %q", err, want)
 	}
 }

@@ -77,8 +77,6 @@ func keeperMain(args, environ []string) int {
 	switch {
 	case len(args) == 1 && args[0] == starterWord:
 		return starterMain()
-	case len(args) > 2 && args[0] == guardWord:
-		return guardMain(args[1:], environ)
 	case len(args) > 3 && (args[0] == activation || args[0] == childWord):
 		return execProgram(args[0], args[1:], environ)
 	}

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/interlok-ha/interlok-ha/instance/internal/work/earlykeeper"
+	"github.com/interlok-ha/interlok-ha/internal/service/earlykeeper"
 )
 
 // Whatever can open a file or read a variable imports package os, so no such package may be initialised in the keeper.

@@ -34,6 +34,10 @@ func init() {
 	if _, isKeeper := syscall.Getenv(Variable); isKeeper {
 		syscall.Exit(keep())
 	}
+	if _, isGuard := syscall.Getenv(GuardVariable); isGuard {
+		guard()
+		syscall.Exit(0)
+	}
 }
 
 // keep waits until the instance has died, and then announces that. It returns the exit status.
