@@ -35,7 +35,8 @@ func (c *divergedAdopter) wasCompleted(t *table, o *divergedEntry) bool {
 
 	// A later time shows that too. Equal times are not enough, because the diverged entry may then be the later write.
 	first, isKnown := c.local.firstRecordUnknownTo(o)
-	return last != completionRecord{} && (last.writtenAt > o.writtenAt || (isKnown && last.number >= first))
+	isBehindFork := isKnown && last.number >= first
+	return last != completionRecord{} && (last.writtenAt > o.writtenAt || isBehindFork)
 }
 
 // firstRecordUnknownTo returns the record from which the writer of o has surely lacked this log. That is the one behind

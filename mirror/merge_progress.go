@@ -43,7 +43,8 @@ func (messageOwner) Compare(ours, theirs cachetypes.Side) *cachetypes.Verdict {
 	case ours.IsArchived && own.State == Done && a.LacksSetbackOf(&b):
 		return &cachetypes.Verdict{IsLost: true}
 	case own.State == Done || other.State == Done:
-		if !hasSameOrigin || isBegunAgain || ours.IsArchived || ours.IsUnchanged {
+		isOtherWork := !hasSameOrigin || isBegunAgain
+		if isOtherWork || ours.IsArchived || ours.IsUnchanged {
 			return nil
 		}
 		return compareWithDone(&a, &b)
@@ -83,9 +84,10 @@ func (messageOwner) Compare(ours, theirs cachetypes.Side) *cachetypes.Verdict {
 // compareWithDone compares two versions of which at least one is done. That one stays, but the operator has to learn
 // what both masters have run, and whether the other one has cancelled or undone the work.
 func compareWithDone(own, other *record.Record) *cachetypes.Verdict {
-	winner, loser := own, other
+	winner := own
+	loser := other
 	if own.Stage() != record.StageDone {
-		winner, loser = other, own
+		winner, loser = loser, winner
 	}
 
 	isLost := winner.LacksSetbackOf(loser)

@@ -25,7 +25,8 @@ func (k reportedKind) ReadTimes(m *kinds.Entry, t *kinds.Times) {
 	t.Lacks.Steps = (hasSteps && len(timings) == 0) || r.Trace.Omits == record.OmitsExtremes
 
 	// The last attempt may be in progress. It is unsettled if it has not failed, although it may have cut off steps.
-	goesOn, isUnsettled := false, true
+	goesOn := false
+	isUnsettled := true
 	if m.Attempts == 1 && m.HasSucceededAtOnce() { // This spares nearly all messages the work for a story.
 		only := record.Attempt{Number: 1, Began: m.Started, Ended: m.Updated - r.Rested.Milliseconds()}
 		r.Trace.CutOff(&only)

@@ -44,7 +44,8 @@ func firstUnshared(own, other *Story) uint32 {
 	for _, a := range own.Attempts {
 		differs := func(b Attempt) bool {
 			areKnown := a.Began != 0 && b.Began != 0
-			return a.Number == b.Number && areKnown && (a.Began != b.Began || a.Instance != b.Instance)
+			isSameStart := a.Began == b.Began && a.Instance == b.Instance
+			return a.Number == b.Number && areKnown && !isSameStart
 		}
 		if slices.ContainsFunc(other.Attempts, differs) {
 			return a.Number

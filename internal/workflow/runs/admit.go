@@ -103,7 +103,8 @@ func (t *term) admit(r flowapi.Report) (_ flowapi.Answer, wait time.Duration) {
 	// Refuse to go on if a handover has begun, if the wait is too long to spend in memory, or if another run needs the
 	// slot meanwhile. The program then parks the branch, or suspends the attempt.
 	wait = time.Until(time.UnixMilli(a.readyAt(s)))
-	stopping := t.stopping() || a.worker.leaving.Load() || t.isPaused() || t.isContested(a.run)
+	awaitsOtherMaster := t.isPaused() || t.isContested(a.run)
+	stopping := t.stopping() || a.worker.leaving.Load() || awaitsOtherMaster
 	switch {
 	case stopping, wait > maxWaitInMemory, wait > 0 && a.run.queue.len() > 0:
 		s.parked = parks && !stopping

@@ -17,7 +17,9 @@ import (
 func sharedEvents(a, b []Event) int {
 	count := min(len(a), len(b))
 	for i := range count {
-		if a[i].Type != b[i].Type || a[i].At != b[i].At || a[i].Step != b[i].Step || a[i].Instance != b[i].Instance {
+		isSameFact := a[i].Type == b[i].Type && a[i].Step == b[i].Step
+		isSameOrigin := a[i].At == b[i].At && a[i].Instance == b[i].Instance
+		if !isSameFact || !isSameOrigin {
 			return i
 		}
 	}
@@ -45,7 +47,8 @@ func (v *version) triesBehind(shared int) map[string]Event {
 		// An older doubt is about a try of the master before the split.
 		isOwnDoubt := e.Type == EventInDoubt && e.Began >= events[shared].At
 		hasEnded := e.Type == EventCompleted || e.Type == EventError
-		if i < shared || !e.isOfProgramsStep() || (!hasEnded && !isOwnDoubt) {
+		hasRun := hasEnded || isOwnDoubt
+		if i < shared || !e.isOfProgramsStep() || !hasRun {
 			continue
 		}
 
