@@ -2,9 +2,11 @@ package work
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/signal"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
@@ -165,13 +167,35 @@ func TestDeafKeeperIsEnded(t *testing.T) {
 		t.Fatal("one that answers is ended")
 	default:
 	}
-	w.cfg.Settings.Election.Delay = 2 // next to no patience: whatever it said is too long ago
-	w.Guard(g)                        // the first look is not believed
-	w.Guard(g)
-	select {
-	case <-p.Done():
-	case <-time.After(20 * time.Second):
-		t.Error("the keeper does not answer, and the command goes on")
+
+	freezeParent(t, p.Pid())
+	w.cfg.Settings.Election.Delay = time.Millisecond
+	for deadline := time.After(20 * time.Second); ; w.Guard(g) {
+		select {
+		case <-p.Done():
+			return
+		case <-deadline:
+			t.Fatal("the keeper does not answer, and the command goes on")
+		case <-time.After(w.cfg.Settings.Every()):
+		}
+	}
+}
+
+// freezeParent sends SIGSTOP to the parent of a process whose name has no spaces.
+func freezeParent(t *testing.T, pid int) {
+	t.Helper()
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var name, state string
+	var parent int
+	if _, err := fmt.Sscan(string(stat), &pid, &name, &state, &parent); err != nil || parent == os.Getpid() {
+		t.Fatalf("process %d has no keeper: %q, %v", pid, stat, err)
+	}
+	if err := syscall.Kill(parent, syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
 	}
 }
 
