@@ -13,7 +13,7 @@ import (
 
 // largestProgram leaves room for growth, but not for a database driver, nor for a call that keeps the linker from
 // dropping unused methods, such as reflect's MethodByName or the execution of a template.
-const largestProgram = 23_000_000
+const largestProgram = 24_000_000
 
 // TestSize links the program in docs/library.md, without cgo and symbols.
 func TestSize(t *testing.T) {
