@@ -62,6 +62,7 @@ func TestReportedMessageHasTheFormOf0130(t *testing.T) {
 
 	withoutTrace := got.envelope() // That release skips the trace.
 	withoutTrace.DropTrace()
+	withoutTrace.SetStory(nil) // The closed session has added its end to the story, which the slave may not have yet.
 	got.private = withoutTrace.Private
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("the slave has\n%+v, want\n%+v", got, want)
