@@ -14,6 +14,10 @@ type appliedWrite struct {
 	op      *operation
 	at      point
 	origins []point // where the entry had been written before
+
+	// A snapshot has no history of the keys that it lacks. The master applies a write of such a key, and lists it as
+	// doubtful (PROTOCOL.md §10.4). unknownUpTo is the end of its snapshot, or 0 if it had the key.
+	unknownUpTo uint64
 }
 
 // removal is a client's removal of a key. Its record lies after the position before, and not after the position after.
@@ -43,7 +47,9 @@ func (i *Instance) noteRemoval(name, key string, before *cache.Status, acknowled
 func (l *Lab) checkApplied() {
 	for _, w := range l.applied {
 		l.Count["diverged writes applied"]++
-		isHarmless := func(origin point) bool { return !l.changedByClient(w.op, fork(origin, w.at), w.at) }
+		isHarmless := func(origin point) bool {
+			return !l.changedByClient(w.op, max(fork(origin, w.at), w.unknownUpTo), w.at)
+		}
 		if !slices.ContainsFunc(w.origins, isHarmless) {
 			l.failLocked("cache %s: %q was changed since the fork, and the diverged write of %v is applied at %v",
 				w.op.cache, w.op.key, w.origins, w.at)
