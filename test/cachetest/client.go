@@ -46,11 +46,7 @@ func (l *Lab) wrote(i *Instance, r *term, ch *cache.Change) {
 		l.Count["done orders merged"]++
 	case op.wrote != nil && op.wrote != r && !ch.InFlight:
 		origins := append([]point{{op.wrote, op.n}}, op.again...)
-		applied := appliedWrite{op: op, at: point{r, ch.N}, origins: origins}
-		if ch.Op == cache.OpPut {
-			applied.unknownUpTo = i.copiedAt
-		}
-		l.applied = append(l.applied, applied)
+		l.applied = append(l.applied, appliedWrite{op, point{r, ch.N}, origins, *ch})
 		op.again = append(op.again, point{r, ch.N})
 	case op.wrote != nil:
 		l.failLocked("%s wrote %q = %s twice: %v:%d and %v:%d", i.Name, ch.Key, brief(ch.Value), op.wrote, op.n, r, ch.N)

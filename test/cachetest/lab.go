@@ -91,7 +91,6 @@ type Instance struct {
 	promised  cache.Reign    // the newest term that it has promised to follow
 	at        point          // its position at the last check
 	between   []cache.Status // its status before each snapshot since the last check; lab.mu guards it
-	copiedAt  uint64         // its last record after its last snapshot; lab.mu guards it
 	vowed     cache.Reign    // the value of promised at the last check
 	pulls     bool           // its own barrier is running
 	shadow    content
@@ -274,7 +273,7 @@ func (i *Instance) watch(ctx context.Context) {
 func (i *Instance) event(e cache.Event) {
 	l := i.lab
 	var status cache.Status
-	if e.Type == cache.EventSnapshot {
+	if e.Type == cache.EventSnapshot && e.Detail == "begins" {
 		status = i.Cache.Status()
 	}
 	l.mu.Lock()
@@ -282,12 +281,8 @@ func (i *Instance) event(e cache.Event) {
 	if i.dead {
 		return
 	}
-	switch {
-	case status.Pos.N == 0:
-	case e.Detail == "begins":
+	if status.Pos.N > 0 {
 		i.between = append(i.between, status)
-	case e.Detail == "complete":
-		i.copiedAt = status.Pos.N
 	}
 	i.events[e.Type]++
 	if e.Type == cache.EventMaybeLost {

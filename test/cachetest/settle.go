@@ -1,6 +1,7 @@
 package cachetest
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/cache"
@@ -14,10 +15,16 @@ type appliedWrite struct {
 	op      *operation
 	at      point
 	origins []point // where the entry had been written before
+	change  cache.Change
+}
 
-	// A snapshot has no history of the keys that it lacks. The master applies a write of such a key, and lists it as
-	// doubtful (PROTOCOL.md §10.4). unknownUpTo is the end of its snapshot, or 0 if it had the key.
-	unknownUpTo uint64
+// isDoubtful reports whether the master lacked the key, and has listed the write although it has applied it. A master
+// does that if it no longer knows all its removals since the fork (PROTOCOL.md §10.4).
+func (w *appliedWrite) isDoubtful() bool {
+	listsWrite := func(ch cache.Change) bool {
+		return ch.Op == cache.OpOrphan && ch.N > w.at.n && bytes.Equal(ch.Value, w.change.Value)
+	}
+	return w.change.Op == cache.OpPut && slices.ContainsFunc(w.at.r.records, listsWrite)
 }
 
 // removal is a client's removal of a key. Its record lies after the position before, and not after the position after.
@@ -43,14 +50,13 @@ func (i *Instance) noteRemoval(name, key string, before *cache.Status, acknowled
 	})
 }
 
-// checkApplied checks that no applied write has replaced a client's write, or has brought a removed key back.
+// checkApplied checks that no applied write has replaced a client's write, or has brought a removed key back
+// without saying so.
 func (l *Lab) checkApplied() {
 	for _, w := range l.applied {
 		l.Count["diverged writes applied"]++
-		isHarmless := func(origin point) bool {
-			return !l.changedByClient(w.op, max(fork(origin, w.at), w.unknownUpTo), w.at)
-		}
-		if !slices.ContainsFunc(w.origins, isHarmless) {
+		isHarmless := func(origin point) bool { return !l.changedByClient(w.op, fork(origin, w.at), w.at) }
+		if !slices.ContainsFunc(w.origins, isHarmless) && !w.isDoubtful() {
 			l.failLocked("cache %s: %q was changed since the fork, and the diverged write of %v is applied at %v",
 				w.op.cache, w.op.key, w.origins, w.at)
 		}
